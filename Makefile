@@ -211,7 +211,7 @@ lint: lint-scripts lint-wording lint-workflows deny ## Check formatting, lints, 
 
 .PHONY: bench-programs bench-cluster soak
 bench-programs:
-	cargo build --quiet --locked --release --features gateway-tools/jemalloc --bin gateway-tools --bin gateway-agent --bin kubectl-gateway
+	cargo build --quiet --locked --release --features gateway-tools/jemalloc,gateway-agent/jemalloc --bin gateway-tools --bin gateway-agent --bin kubectl-gateway
 
 bench: bench-programs ## Measure translation, queries, the request log, many proxies, the plugin and, in a local cluster, the whole agent
 	@envoy=$$(hack/get-envoy.sh) && for tool in bench bench-answers bench-requests bench-proxies bench-plugin bench-delays; do \

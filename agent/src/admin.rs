@@ -7,13 +7,13 @@ use axum::extract::{Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
+use gateway_agent_support::metrics::Metrics;
+use gateway_agent_support::serving::http::{self, HttpListener};
 use serde::Deserialize;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use crate::metrics::Metrics;
 use crate::program::logging::LogLevel;
-use crate::serving::http::{self, HttpListener};
 
 /// Returns why the agent is not ready, or `None` when it is.
 pub type Readiness = Arc<dyn Fn() -> Option<String> + Send + Sync>;

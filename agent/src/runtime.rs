@@ -6,16 +6,16 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use gateway_agent_infra::host::{GUARD_MODE, guard};
+use gateway_agent_infra::shutdown_manager;
+use gateway_agent_support::program::errors::error_text;
+use gateway_agent_support::program::{EXEC_MODE, input_file};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tracing::{info, warn};
 
 use crate::certificates;
-use crate::infra::host::{EXEC_MODE, GUARD_MODE, guard};
-use crate::infra::shutdown_manager;
 use crate::lifecycle::Agent;
 use crate::program::args::{Args, Cli, Command};
-use crate::program::errors::error_text;
-use crate::program::input_file;
 use crate::program::logging;
 use crate::program::settings::{ProcessEnvironment, Settings};
 
@@ -212,10 +212,10 @@ impl ConfigFile {
 #[cfg(test)]
 mod tests {
     use clap::Parser as _;
+    use gateway_agent_support::program::test_waiting::completed;
 
     use super::*;
     use crate::program::logging::LogLevel;
-    use crate::program::test_waiting::completed;
 
     #[test]
     fn configuration_change_counts_only_after_two_equal_polls() {

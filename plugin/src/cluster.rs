@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use gateway_findings::query::ExplainKind;
 use gateway_ir::values::http_proxy::HttpProxies;
+use gateway_plugin_input::exit::{Exit, Failure, FailureCause};
 use hyper::header::{AUTHORIZATION, HeaderValue};
 use hyper::{Request, Uri};
 use hyper_util::client::legacy;
@@ -21,7 +22,6 @@ use tower::util::MapRequestLayer;
 
 use crate::args::connection::ConnectionFlags;
 use crate::credentials;
-use crate::exit::{Exit, Failure};
 
 /// The longest wait for the first byte of a connection to the API server.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -216,7 +216,14 @@ pub fn failure_from_kube_error(what: &str, error: &kube::Error) -> Failure {
         )
         .hint("log in again, or choose another user: --context, --user"),
         kube::Error::Api(status) if status.code == 403 => Failure::forbidden(what, &status.message),
-        kube::Error::Api(status) => Failure::new(Exit::Undetermined, format!("can't {what}: {}", status.message)),
+        kube::Error::Api(status) => {
+            let failure = Failure::new(Exit::Undetermined, format!("can't {what}: {}", status.message));
+            if status.code == 404 {
+                failure.caused_by(FailureCause::NotFound)
+            } else {
+                failure
+            }
+        }
         other => Failure::new(
             Exit::Undetermined,
             format!("the API server can't be reached: {}", error_chain(other)),

@@ -11,15 +11,16 @@ use gateway_api::kinds::{Capability, ObjectKind};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_install::{CONFIG_KEY, CONFIG_MAP, SECRETS};
 use gateway_offline::cluster::translation::key_of;
+use gateway_plugin_input::decoding::Configuration;
+use gateway_plugin_input::exit::{Exit, Failure};
 use gateway_reports::direct::reading::{ObjectId, UnlistedKind, UnreadObjects};
 use gateway_resources::references::{referenced_by_manifest, referenced_by_value};
 use serde_json::{Map, Value};
 
 use crate::cluster::Cluster;
-use crate::exit::{Exit, Failure};
 use crate::installation::live::{self, MAX_CONCURRENT_REQUESTS};
 use crate::installation::objects::detect_behavior;
-use crate::offline::{self, Configuration};
+use crate::offline;
 
 /// What to read beside the lists and the objects that they refer to.
 #[derive(Debug, Default)]

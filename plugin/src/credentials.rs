@@ -9,12 +9,11 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use gateway_plugin_input::exit::{Exit, Failure};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::config::{AuthInfo, ExecConfig, ExecInteractiveMode};
 use serde::Deserialize;
 use serde_json::json;
-
-use crate::exit::{Exit, Failure};
 
 /// Credentials are used at least this long, whatever expiry they name.
 const SHORTEST_USE: Duration = Duration::from_secs(10);

@@ -14,6 +14,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures::StreamExt as _;
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, HOST, HeaderName, HeaderValue, LOCATION};
@@ -30,7 +31,6 @@ use tower::ServiceExt as _;
 
 use crate::client::QueryClient;
 use crate::cluster::error_chain;
-use crate::exit::{CommandResult, Exit, Failure};
 
 /// The path of the agent's dashboard.
 const PAGES: &str = "/dashboard";

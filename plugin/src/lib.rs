@@ -16,22 +16,21 @@ pub mod commands;
 mod credentials;
 pub mod dashboard_proxy;
 pub mod egctl;
-pub mod exit;
 mod fix_check;
 mod fix_review;
-pub mod input;
 pub mod installation;
 pub mod offline;
 pub mod render;
-mod tree;
+mod repository;
 pub mod tunnel;
 
 use std::ffi::OsString;
 use std::io::{IsTerminal, Write, stderr, stdin, stdout};
 
 use gateway_findings::escape::{is_printable, one_line};
+use gateway_plugin_input::exit::{Exit, Failure};
+use gateway_plugin_input::input::Reader;
 
-use crate::exit::{Exit, Failure};
 use crate::render::escape::with_own_colors;
 use crate::render::printer::Printer;
 use crate::render::style::{Environment, Style};
@@ -71,7 +70,7 @@ pub fn run(
         printer.warning(note);
     }
 
-    let mut reader = input::Reader::new(stdin);
+    let mut reader = Reader::new(stdin);
     let result = commands::dispatch(cli, program, &mut reader, &mut printer);
     for warning in &reader.warnings {
         printer.warning(warning);
@@ -84,7 +83,7 @@ pub fn run(
             exit,
             message,
             hints,
-            forbidden: _,
+            cause: _,
         }) => {
             printer.error(&message, &hints);
             exit

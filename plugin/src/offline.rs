@@ -5,24 +5,20 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use gateway_api::any_object::AnyObject;
 use gateway_api::config::Config;
-use gateway_api::envoy_gateway::EnvoyGateway;
-use gateway_api::envoy_gateway::defaults::SHUTDOWN_MANAGER_IMAGE;
 use gateway_api::envoy_gateway::extension::GroupVersionKind;
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_findings::shell::ShellCommand;
-use gateway_infra as infra;
 use gateway_pipeline::{self as pipeline, PipelineOutput};
+use gateway_plugin_input::decoding::{Configuration, input_error, second_configuration_error};
+use gateway_plugin_input::exit::{Exit, Failure};
+use gateway_plugin_input::flags::FileFlags;
+use gateway_plugin_input::input::{Reader, SourceFile};
 use gateway_reports::facts::sources::Sources;
 use gateway_resources::Resources;
 use gateway_resources::decode::{self, DecodedConfig, DecodedFile, DecodedObject, FoundConfig, ManifestFinding};
 use gateway_resources::externals::Externals;
-use serde_json::Value;
 
-use crate::args::source::FileFlags;
-use crate::exit::{Exit, Failure};
-use crate::input::{Reader, SourceFile};
 use crate::render::printer::Printer;
 
 /// The result of translating files.
@@ -97,30 +93,6 @@ pub(crate) fn externals(path: &Path, reader: &mut Reader<'_>) -> Result<Arc<Exte
         .map_err(|why| Failure::new(Exit::BadInput, format!("{name}: {why}")))
 }
 
-/// `object` moved to `namespace`, if it is namespaced and has no namespace.
-pub fn with_default_namespace(object: &AnyObject, namespace: &str) -> Option<AnyObject> {
-    if !object.row().names().namespaced || object.metadata().namespace.is_some() {
-        return None;
-    }
-    // An object that was decoded can be encoded and decoded again.
-    let mut manifest = object.manifest().ok()?;
-    let metadata = manifest.get_mut("metadata").and_then(Value::as_object_mut)?;
-    metadata.insert("namespace".to_owned(), namespace.into());
-    let moved = decode::object(object.row(), &manifest).ok()?;
-
-    // The manifest lacks the admission errors and the unknown fields, so they are copied from `object`.
-    match (moved, object) {
-        (AnyObject::Raw(moved), AnyObject::Raw(policy)) => {
-            let moved = Arc::unwrap_or_clone(moved).with_admission_errors(policy.refusals.clone());
-            Some(moved.into())
-        }
-        (moved, _) => {
-            let unknown_fields = object.metadata().unknown_fields.all();
-            Some(moved.with_unknown_fields(unknown_fields.map(str::to_owned).collect()))
-        }
-    }
-}
-
 /// Files that were read but not yet translated.
 #[derive(Default)]
 pub struct ParsedInput {
@@ -188,50 +160,6 @@ fn warn_of_kustomization(manifests: &[SourceFile], printer: &mut Printer<'_>) {
     ));
 }
 
-/// A configuration file, and what it means for translation.
-#[derive(Clone, Debug, Default)]
-pub struct Configuration {
-    /// The parsed file.
-    pub file: Arc<EnvoyGateway>,
-    /// The translation settings derived from it.
-    pub settings: Config,
-}
-
-impl Configuration {
-    pub(crate) fn from_decoded(decoded: DecodedConfig) -> Self {
-        let DecodedConfig {
-            config,
-            extras,
-            warnings: _,
-        } = decoded;
-        let mut settings = Config::new(&config);
-        if let Some(namespace) = extras.namespace {
-            settings.controller_namespace = namespace;
-        }
-        if let Some(domain) = extras.dns_domain {
-            settings.dns_domain = domain;
-        }
-        Self {
-            file: Arc::new(config),
-            settings,
-        }
-    }
-
-    /// The settings for rendering a fleet's objects. No control plane runs here, so the shutdown manager's image
-    /// defaults to Envoy Gateway's.
-    pub fn infra(&self) -> infra::settings::InfraSettings {
-        let Self { file, settings } = self;
-        infra::settings::InfraSettings {
-            file: Arc::clone(file),
-            controller_namespace: settings.controller_namespace.clone(),
-            dns_domain: settings.dns_domain.clone(),
-            ipv6_cluster: settings.ipv6_cluster,
-            shutdown_manager_image: SHUTDOWN_MANAGER_IMAGE.to_owned(),
-            ca_certificate: None,
-        }
-    }
-}
-
 /// The current time, as a running agent would use it; `None` if the clock is out of range.
 pub fn now() -> Option<Timestamp> {
     let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs();
@@ -270,12 +198,6 @@ fn found_configuration(mut found: Configurations, printer: &mut Printer<'_>) -> 
         Some((_, read)) => accept_configuration(read, printer),
         None => Ok(Configuration::default()),
     }
-}
-
-/// The failure for files that have an EnvoyGateway at both of these locations.
-pub(crate) fn second_configuration_error(first: &str, second: &str) -> Failure {
-    let message = format!("{second}: found a second EnvoyGateway (the first is at {first}), but only one is allowed");
-    Failure::new(Exit::BadInput, message).hint("remove one, or choose one: --config FILE")
 }
 
 /// The result of decoding a configuration.
@@ -394,20 +316,4 @@ pub(crate) fn no_objects_error(sources: &Sources, ignored: &[ManifestFinding]) -
     } else {
         input_error(ignored)
     }
-}
-
-/// A failure that lists the first few errors in the files.
-pub(crate) fn input_error(findings: &[ManifestFinding]) -> Failure {
-    const SHOWN: usize = 5;
-    let Some((first, rest)) = findings.split_first() else {
-        return Failure::new(Exit::BadInput, "the files contain no objects");
-    };
-    let mut failure = Failure::new(Exit::BadInput, first.to_string());
-    for finding in rest.iter().take(SHOWN) {
-        failure = failure.hint(finding.to_string());
-    }
-    if rest.len() > SHOWN {
-        failure = failure.hint(format!("and {} more", rest.len() - SHOWN));
-    }
-    failure
 }

@@ -16,13 +16,14 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use gateway_findings::shell::ShellCommand;
 use gateway_install::{AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, InstallKind, NAME};
+use gateway_plugin_input::exit::{Exit, Failure};
+use gateway_tls_client::ByteStream;
 use hyper::header::{AUTHORIZATION, CONNECTION, HeaderValue, UPGRADE};
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::client::{Body, ConfigExt as _, UpgradeConnectionError};
 use kube::{Api, Config};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
@@ -37,7 +38,6 @@ use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tower::{Layer as _, ServiceExt as _};
 
 use crate::cluster::{Cluster, error_chain, failure_from_kube_error};
-use crate::exit::{Exit, Failure};
 use crate::installation::facts::manager::AgentManager;
 use crate::installation::live::{Lookup, list_typed, lookup};
 use crate::installation::objects::{API_PORT_NAME, CONTROL_PLANE_SELECTOR, is_from_helm_chart, is_ours};
@@ -62,13 +62,8 @@ const LONGEST_ATTEMPT: Duration = Duration::from_mins(1);
 pub(crate) const USE_AGENT_TOKEN: &str =
     "pass a token that the cluster issued: --agent-token \"$(kubectl create token SERVICE_ACCOUNT)\"";
 
-/// A bidirectional byte stream.
-pub trait Bidirectional: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Bidirectional for S {}
-
 /// A TLS connection that terminates in the agent.
-pub type Tunnel = TlsStream<Box<dyn Bidirectional>>;
+pub type Tunnel = TlsStream<Box<dyn ByteStream>>;
 
 /// Why an attempt to connect failed.
 #[derive(Debug)]
@@ -291,7 +286,7 @@ fn with_rbac_hint(failure: Failure, namespace: &str) -> Failure {
 }
 
 /// A tunnel through the API server's proxy of the Service.
-async fn by_proxy(cluster: &Cluster, namespace: &str) -> Attempt<Box<dyn Bidirectional>> {
+async fn by_proxy(cluster: &Cluster, namespace: &str) -> Attempt<Box<dyn ByteStream>> {
     let url = format!("/api/v1/namespaces/{namespace}/services/{SERVICE}:{API_PORT_NAME}/proxy/tunnel");
     let request = Request::get(url)
         .header(CONNECTION, "Upgrade")
@@ -481,7 +476,7 @@ fn connector(ca_pem: &str, certificate: Option<Arc<dyn ResolvesClientCert>>) -> 
 }
 
 /// Starts TLS to the agent, whose certificate is verified first.
-async fn encrypt(stream: Box<dyn Bidirectional>, tls: &TlsConnector) -> Attempt {
+async fn encrypt(stream: Box<dyn ByteStream>, tls: &TlsConnector) -> Attempt {
     let name = ServerName::try_from(SERVICE).map_err(|error| AttemptError::Untrusted(error.to_string()))?;
     tls.connect(name, stream).await.map_err(|error| {
         let cause = error.get_ref();

@@ -1,6 +1,7 @@
 //! `gateway-api`, with the earlier names of renamed items.
 
-pub use gateway_api::*;
+// The crate has a module of its own name.
+pub use ::gateway_api::*;
 
 #[doc(hidden)]
 pub use crate::api as aliases;

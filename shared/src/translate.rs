@@ -353,6 +353,7 @@ pub mod status {
     }
 }
 
+#[expect(clippy::module_inception, reason = "it is a released path")]
 pub mod translate {
     pub use gateway_translate::translate::*;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use gateway_agent::certificates::generate::{CertificateOwner, ControlPlaneLocation, GeneratedCertificates};
+use gateway_agent_support::tls::generate::{CertificateOwner, ControlPlaneLocation, GeneratedCertificates};
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::wait;
 use serde_json::{Value, json};

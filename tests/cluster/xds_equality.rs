@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, ensure};
-use gateway_agent::program::tasks::Tasks;
-use gateway_agent::provider::kube::{StatusCache, WatchSettings, start};
+use gateway_agent_provider::kube::{StatusCache, WatchSettings, start};
+use gateway_agent_support::program::tasks::Tasks;
 use gateway_api::config::Config;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_pipeline::{self as pipeline, Cache};

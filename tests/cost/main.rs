@@ -19,17 +19,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use gateway_agent::metrics::Metrics;
-use gateway_agent::program::tasks::Tasks;
-use gateway_agent::provider::kube::{self as provider, StatusCache, WatchSettings};
-use gateway_agent::status_writer::StatusWriter;
-use gateway_agent::translation::quarantine_store::QuarantineChannels;
-use gateway_agent::translation::{
-    self, ExternalChannels, LatestTranslation, QuarantineInputs, TranslationOutputs, attribution,
+use gateway_agent_controller::status_writer::StatusWriter;
+use gateway_agent_controller::translation::quarantine_store::QuarantineChannels;
+use gateway_agent_controller::translation::{
+    self, ExternalChannels, LatestTranslation, QuarantineInputs, TranslationOutputs,
 };
-use gateway_agent::xds::cache::SnapshotCache;
-use gateway_agent::xds::ledger::Ledger;
-use gateway_agent::xds::metrics::XdsMetrics;
+use gateway_agent_diagnosis::attribution;
+use gateway_agent_history::journal::Journal;
+use gateway_agent_provider::kube::{self as provider, StatusCache, WatchSettings};
+use gateway_agent_support::metrics::Metrics;
+use gateway_agent_support::program::tasks::Tasks;
+use gateway_agent_xds::cache::SnapshotCache;
+use gateway_agent_xds::ledger::Ledger;
+use gateway_agent_xds::metrics::XdsMetrics;
 use gateway_api::config::Config;
 use gateway_tests::benchmark::{BASE_OBJECTS, endpoint_slice, route, service};
 use gateway_tests::certificates::{self, TestCa};
@@ -112,7 +114,7 @@ fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> LatestTranslation {
         snapshots: snapshots.clone(),
         latest: translated,
         cache: Default::default(),
-        journal: Default::default(),
+        journal: Arc::new(Journal::default()),
         xds_metrics: metrics.with_registry(XdsMetrics::new),
         metrics: metrics.clone(),
         ports: None,

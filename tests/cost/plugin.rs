@@ -5,9 +5,9 @@ use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::agent::write;
 use gateway_tests::benchmark::{BASE_OBJECTS, endpoint_slice, route, service};
-use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 
 use crate::counting::{ALLOCATOR, alone};

@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use envoy_types::pb::envoy::service::discovery::v3::DeltaDiscoveryRequest;
-use gateway_agent::xds::cache::SnapshotWatch;
-use gateway_agent::xds::protocol::delta::on_request;
-use gateway_agent::xds::protocol::stream::{StreamOptions, XdsStream, XdsVariant};
-use gateway_agent::xds::protocol::wire::ResponseChunks;
+use gateway_agent_xds::cache::SnapshotWatch;
+use gateway_agent_xds::protocol::delta::on_request;
+use gateway_agent_xds::protocol::stream::{StreamOptions, XdsStream, XdsVariant};
+use gateway_agent_xds::protocol::wire::ResponseChunks;
 use gateway_xds::table::{ResourceType, XdsResourceChange, XdsResources};
 
 /// Follows the snapshots, and adds the bytes that it is sent to `received`.

@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use gateway_pipeline_tests::policies::JWKS;
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::{Connection, get, loopback};
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{http_route, service};
 use gateway_tests::plugin::plugin;
 use gateway_tests::{envoy, host_admin, ports, wait};
-use kubectl_gateway::exit::Exit;
 
 use crate::gateway_with_envoy_proxy;
 

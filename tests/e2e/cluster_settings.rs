@@ -12,8 +12,7 @@ use gateway_tests::certificates::{TestCa, config_map, secret, tls_terminator};
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, Envoy};
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
-use gateway_tests::ports;
-use gateway_tests::wait;
+use gateway_tests::{ports, wait};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 

@@ -1,14 +1,13 @@
 //! Extension servers: each hook shows in a request, and one that fails closes what it is about, or nothing.
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::client::get;
 use gateway_tests::extension_server::{ExtensionServer, NEWER_FIELD, ServerMode};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::plugin::plugin;
-use gateway_tests::ports;
-use gateway_tests::wait;
+use gateway_tests::{ports, wait};
 use gateway_xds::table::ResourceType;
-use kubectl_gateway::exit::Exit;
 
 use crate::GatewayFixture;
 

@@ -8,11 +8,9 @@ use gateway_findings::report::Severity;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::{TestRequest, get};
-use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
-use gateway_tests::ports;
-use gateway_tests::wait;
+use gateway_tests::{envoy, ports, wait};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 

@@ -7,9 +7,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use gateway_agent::infra::host::envoy_binary::EnvoyBinary;
-use gateway_agent::infra::host::guard_protocol::Phase;
-use gateway_agent::infra::host::{DesiredFleets, Host, HostConfig, HostProxy, HostStatus};
+use gateway_agent_infra::host::envoy_binary::EnvoyBinary;
+use gateway_agent_infra::host::guard_protocol::Phase;
+use gateway_agent_infra::host::{DesiredFleets, Host, HostConfig, HostProxy, HostStatus};
 use gateway_infra::bootstrap::BootstrapOptions;
 use gateway_tests::wait;
 

@@ -4,10 +4,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use gateway_agent::request_log::store::RequestLog;
-use gateway_agent::translation::journal::Journal;
-use gateway_agent::xds::authentication::{BoxedFuture, ProxyAuthenticator, TokenError, TokenIdentity};
-use gateway_agent::xds::service::XdsOptions;
+use gateway_agent_history::journal::Journal;
+use gateway_agent_history::request_log::store::RequestLog;
+use gateway_agent_xds::authentication::{BoxedFuture, ProxyAuthenticator, TokenError, TokenIdentity};
+use gateway_agent_xds::service::XdsOptions;
 use gateway_api::config::Config;
 use gateway_infra::bootstrap::{AdminListener, BootstrapOptions, XdsTransport};
 use gateway_pipeline as pipeline;
@@ -113,10 +113,10 @@ async fn reviews_for_ten_batches(program: &Path, gateway_namespace_mode: bool) -
     let options = XdsOptions {
         authentication: gateway_namespace_mode
             .then(|| ProxyAuthenticator::new(Arc::new(review), Arc::new(|_: &str| None))),
-        request_log: Some(RequestLog::new(
+        request_log: Some(Arc::new(RequestLog::new(
             tokio::sync::watch::channel(Some(translated)).1,
             Journal::default(),
-        )),
+        ))),
         ..XdsOptions::default()
     };
     let _served = TestXdsServer::start(loopback(xds), table, options).await;

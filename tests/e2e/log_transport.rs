@@ -6,14 +6,12 @@ use std::time::Duration;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
-use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::host_admin::{process_id, stat};
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
-use gateway_tests::ports;
 use gateway_tests::rng::SeededRng;
-use gateway_tests::wait;
+use gateway_tests::{envoy, ports, wait};
 use gateway_xds::LOG_CLUSTER;
 use rustix::process::{Pid, Signal, kill_process};
 

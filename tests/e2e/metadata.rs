@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::host::StandaloneAgent;
@@ -9,7 +10,6 @@ use gateway_tests::load::Load;
 use gateway_tests::manifests::{http_route, service};
 use gateway_tests::plugin::plugin;
 use gateway_tests::{envoy, host_admin, ports, wait};
-use kubectl_gateway::exit::Exit;
 
 use crate::gateway_with_envoy_proxy;
 

@@ -2,12 +2,10 @@
 
 use gateway_findings::report::{Report, Severity, Verdict};
 use gateway_tests::client::get;
-use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, service};
 use gateway_tests::oidc::cookies;
-use gateway_tests::ports;
-use gateway_tests::wait;
+use gateway_tests::{envoy, ports, wait};
 
 use crate::route_with_policy;
 

@@ -2,12 +2,10 @@
 
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
-use gateway_tests::ports;
-use gateway_tests::wait;
+use gateway_tests::{envoy, ports, wait};
 use gateway_xds::table::ResourceType;
 
 use crate::GatewayFixture;

@@ -6,13 +6,12 @@ use std::time::Duration;
 use gateway_findings::report::{Report, Verdict};
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::host_admin::stat;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{http_route, service};
-use gateway_tests::ports;
 use gateway_tests::wait::{self, WAIT_TIMEOUT};
+use gateway_tests::{envoy, ports};
 use tokio::net::UdpSocket;
 
 use crate::{gateway_with_envoy_proxy, l4_routes, policy};

@@ -3,17 +3,15 @@
 use std::ffi::OsString;
 use std::io::Write as _;
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::plugin::plugin;
-use gateway_tests::ports;
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
-use gateway_tests::wait;
-use kubectl_gateway::exit::Exit;
+use gateway_tests::{envoy, ports, wait};
 use kubectl_gateway::render::style::Environment;
 use tokio::net::TcpListener;
 

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use gateway_agent::program::private_files;
-use gateway_agent::xds::cache::SnapshotCache;
-use gateway_agent::xds::ledger::{Ledger, NodeDelivery, TypeDelivery};
-use gateway_agent::xds::metrics::XdsMetrics;
-use gateway_agent::xds::service::{XdsOptions, XdsServer};
+use gateway_agent_support::program::private_files;
+use gateway_agent_xds::cache::SnapshotCache;
+use gateway_agent_xds::ledger::{Ledger, NodeDelivery, TypeDelivery};
+use gateway_agent_xds::metrics::XdsMetrics;
+use gateway_agent_xds::service::{XdsOptions, XdsServer};
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use prometheus_client::registry::Registry;
 use tempfile::TempDir;

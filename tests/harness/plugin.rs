@@ -6,7 +6,7 @@ use std::sync::mpsc::{Sender, channel};
 
 use anyhow::{Context as _, ensure};
 use gateway_api::names::HOST_API_SOCKET;
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 
 use crate::host::StandaloneAgent;

@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use gateway_agent::xds::cache::SnapshotCache;
-use gateway_agent::xds::ledger::Ledger;
-use gateway_agent::xds::metrics::XdsMetrics;
-use gateway_agent::xds::service::{XdsOptions, XdsServer};
+use gateway_agent_xds::cache::SnapshotCache;
+use gateway_agent_xds::ledger::Ledger;
+use gateway_agent_xds::metrics::XdsMetrics;
+use gateway_agent_xds::service::{XdsOptions, XdsServer};
 use gateway_xds::table::XdsResources;
 use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;

@@ -4,8 +4,8 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+use gateway_plugin_input::exit::Exit;
 use kubectl_gateway::args::command;
-use kubectl_gateway::exit::Exit;
 
 use crate::plugin::run_plugin_utf8;
 

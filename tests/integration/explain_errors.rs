@@ -3,7 +3,7 @@
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test may fail")]
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 use serde_json::Value;
 
 use crate::plugin::run_plugin_utf8;

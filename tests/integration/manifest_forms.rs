@@ -1,7 +1,7 @@
 //! Manifests as people have them: without EndpointSlices or namespaces, among other kinds, and in every form that kubectl
 //! reads.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use crate::plugin::run_plugin_utf8;
 

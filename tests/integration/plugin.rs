@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::io::Read;
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 
 /// The plugin's exit code, stdout and stderr, in an empty environment.

@@ -16,10 +16,10 @@ use envoy_types::pb::envoy::service::discovery::v3::{
 };
 use envoy_types::pb::envoy::service::secret::v3::secret_discovery_service_client::SecretDiscoveryServiceClient;
 use envoy_types::pb::google::rpc::Status as WireStatus;
-use gateway_agent::xds::cache::SnapshotCache;
-use gateway_agent::xds::ledger::{Ledger, NodeDelivery};
-use gateway_agent::xds::metrics::XdsMetrics;
-use gateway_agent::xds::service::{XdsOptions, XdsServer};
+use gateway_agent_xds::cache::SnapshotCache;
+use gateway_agent_xds::ledger::{Ledger, NodeDelivery};
+use gateway_agent_xds::metrics::XdsMetrics;
+use gateway_agent_xds::service::{XdsOptions, XdsServer};
 use gateway_tests::wait::{self, WAIT_TIMEOUT};
 use gateway_xds::table::ResourceType::{Cluster, Endpoints, Listener, Route, Secret};
 use gateway_xds::table::{Resource, ResourceType, XdsResources};

@@ -1,10 +1,10 @@
 //! What `explain` and `status` answer, read as a program would, and held against what a case expects.
 
 use gateway_findings::report::Report;
+use gateway_plugin_input::exit::Exit;
 use gateway_reports::status::{ObjectState, StatusList, StatusRow};
 use gateway_tests::mistakes::MistakeCase;
 use gateway_tests::plugin::plugin;
-use kubectl_gateway::exit::Exit;
 
 /// The report for the object of `case`. The flags in `source` select the files or the agent.
 pub(crate) fn explain(case: &MistakeCase, source: &[&str], stdin: &str) -> Result<(Exit, Report), String> {

@@ -4,6 +4,7 @@ use std::cell::{Cell, OnceCell};
 use std::time::{Duration, Instant};
 
 use gateway_findings::report::Report;
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::catalogue_backends::CatalogueBackends;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::client::get;
@@ -12,7 +13,6 @@ use gateway_tests::mistakes::{MistakeCase, Repair, worst};
 use gateway_tests::plugin::{self, plugin, start_dashboard};
 use gateway_tests::wait::{self, WAIT_TIMEOUT};
 use gateway_tests::{envoy, ports};
-use kubectl_gateway::exit::Exit;
 use tokio::net::UdpSocket;
 use tokio::runtime::Runtime;
 

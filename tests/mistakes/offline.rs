@@ -1,8 +1,8 @@
 //! One mistake in files: nothing runs.
 
 use gateway_findings::report::Report;
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::mistakes::{MistakeCase, Repair, split_configuration, worst};
-use kubectl_gateway::exit::Exit;
 
 use crate::commands;
 

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use gateway_findings::report::{Finding, Layer, LayerName, Report, ReportedObject, Severity, Verdict};
+use gateway_plugin_input::exit::Exit;
 use gateway_reports::status::{ObjectState, StatusList, StatusRow};
 use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::plugin::{self, plugin};
-use kubectl_gateway::exit::Exit;
 use serde_json::Value;
 
 /// How long a verdict may take to follow the traffic. It is below the 30 s after which requests no longer count, so that

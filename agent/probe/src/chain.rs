@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use gateway_evidence::certificate::certificate;
 use gateway_findings::report::Verdict;
+use gateway_tls_client::{authorities, certificates, clock_skew};
 use gateway_trace::report::ServedChain;
 use gateway_trace::request::Request;
 use gateway_translate::secrets::starts_too_late;
@@ -14,9 +15,6 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::ParsedCertificate;
 use tokio_rustls::rustls::{CertificateError, Error, RootCertStore};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
-
-use crate::clock_skew;
-use crate::tls::{authorities, certificates};
 
 /// The CAs that this system trusts.
 static SYSTEM_CAS: LazyLock<RootCertStore> = LazyLock::new(|| {

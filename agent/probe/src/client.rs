@@ -7,26 +7,21 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use gateway_proto::v1::ClientTls;
+use gateway_tls_client::{ByteStream, ClientIdentity, Trust, client};
 use gateway_trace::live::{LiveProbe, LiveTarget, Reply};
 use gateway_trace::report::ServedChain;
 use gateway_trace::request::Request;
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
+use tokio::io::AsyncWriteExt as _;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{self, ClientConfig};
 
 use crate::chain::ChainVerifier;
-use crate::tls::{ClientIdentity, Trust, client};
 
 /// The ALPN name of HTTP/2.
 pub const HTTP2: &[u8] = b"h2";
 /// The ALPN name of HTTP/1.1.
 pub const HTTP1: &[u8] = b"http/1.1";
-
-/// A connection of any transport, for use as a trait object.
-pub trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for S {}
 
 /// A connection after its TLS handshake.
 pub struct TlsSession {

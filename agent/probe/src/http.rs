@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use gateway_tls_client::ByteStream;
 use gateway_trace::live::Reply;
 use gateway_trace::report::Response;
 use gateway_trace::request::Request as Asked;
@@ -15,7 +16,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::client::{ByteStream, failure};
+use crate::client::failure;
 
 /// How long to keep reading the response body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -39,9 +40,10 @@ pub async fn exchange(
 ) -> Result<Option<Response>, Reply> {
     let request = request(traced, uses_http2, mark)?;
     let started = Instant::now();
-    let Some((head, _connection)) = send(stream, request, uses_http2, deadline).await? else {
+    let Ok(sent) = timeout_at(deadline, send(stream, request, uses_http2)).await else {
         return Ok(None);
     };
+    let (head, _connection) = sent.map_err(|error| failure("the connection closed without a response", &error))?;
 
     let location = head.headers().get(LOCATION);
     let mut response = Response {
@@ -63,35 +65,33 @@ pub async fn exchange(
 }
 
 /// The task that drives a connection. Dropping it closes the connection.
-type ConnectionTask = AbortOnDropHandle<hyper::Result<()>>;
+pub type ConnectionTask = AbortOnDropHandle<hyper::Result<()>>;
 
-/// Sends `request`, and waits until `deadline` for the head of the response.
-async fn send(
+/// Sends `request`, and waits for the head of the response.
+///
+/// # Errors
+/// Why the connection ended without one.
+pub async fn send(
     stream: Box<dyn ByteStream>,
     request: Request<Full<Bytes>>,
     uses_http2: bool,
-    deadline: Instant,
-) -> Result<Option<(hyper::Response<Incoming>, ConnectionTask)>, Reply> {
-    let connection_failure = |error: hyper::Error| failure("the connection closed without a response", &error);
+) -> hyper::Result<(hyper::Response<Incoming>, ConnectionTask)> {
     let io = TokioIo::new(stream);
     let (result, connection) = if uses_http2 {
-        let (mut sender, connection) = http2::handshake(TokioExecutor::new(), io)
-            .await
-            .map_err(connection_failure)?;
+        let (mut sender, connection) = http2::handshake(TokioExecutor::new(), io).await?;
         let connection = AbortOnDropHandle::new(tokio::spawn(connection));
-        (timeout_at(deadline, sender.send_request(request)).await, connection)
+        (sender.send_request(request).await, connection)
     } else {
-        let (mut sender, connection) = http1::handshake(io).await.map_err(connection_failure)?;
+        let (mut sender, connection) = http1::handshake(io).await?;
         let connection = AbortOnDropHandle::new(tokio::spawn(connection.with_upgrades()));
-        (timeout_at(deadline, sender.send_request(request)).await, connection)
+        (sender.send_request(request).await, connection)
     };
     match result {
-        Err(_elapsed) => Ok(None),
-        Ok(Ok(head)) => Ok(Some((head, connection))),
+        Ok(head) => Ok((head, connection)),
         // The request only learns that it was canceled. The connection has the reason.
-        Ok(Err(request_error)) => match timeout(BODY_TIMEOUT, connection).await {
-            Ok(Ok(Err(connection_error))) => Err(connection_failure(connection_error)),
-            _ => Err(connection_failure(request_error)),
+        Err(request_error) => match timeout(BODY_TIMEOUT, connection).await {
+            Ok(Ok(Err(connection_error))) => Err(connection_error),
+            _ => Err(request_error),
         },
     }
 }

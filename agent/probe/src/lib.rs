@@ -3,6 +3,4 @@
 
 mod chain;
 pub mod client;
-pub mod clock_skew;
 pub mod http;
-pub mod tls;

@@ -4,11 +4,11 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
+use gateway_agent_support::program::private_files::replace;
+use gateway_agent_support::tls::generate::{CertificateOwner, random_secret};
+use gateway_agent_support::tls::server_config::{TlsFiles, TlsFilesError};
 
-use super::generate::{CertificateOwner, random_secret};
 use super::plan::ExistingCertificates;
-use crate::program::private_files::replace;
-use crate::tls::server_config::{TlsFiles, TlsFilesError};
 
 /// The folder of the secret for OIDC, and its file.
 const OIDC_FOLDER: &str = "envoy-oidc-hmac";
@@ -102,8 +102,9 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
     use std::time::SystemTime;
 
+    use gateway_agent_support::tls::generate::{ControlPlaneLocation, GeneratedCertificates};
+
     use super::*;
-    use crate::certificates::generate::{ControlPlaneLocation, GeneratedCertificates};
     use crate::certificates::plan::plan;
 
     #[test]

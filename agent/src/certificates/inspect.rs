@@ -2,6 +2,9 @@
 
 use std::time::{Duration, SystemTime};
 
+use gateway_agent_support::tls::generate::{CertificateOwner, SERVICE};
+use gateway_agent_support::tls::server_config::{TlsFiles, certificates};
+use gateway_tls_client::clock_skew;
 use tokio_rustls::rustls::RootCertStore;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
@@ -9,10 +12,6 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::sign::CertifiedKey;
 use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
-
-use super::generate::{CertificateOwner, SERVICE};
-use crate::tls::clock_skew;
-use crate::tls::server_config::{TlsFiles, certificates};
 
 /// A certificate that expires within this time counts as expiring soon.
 pub const EXPIRY_WARNING: Duration = Duration::from_hours(24 * 30);

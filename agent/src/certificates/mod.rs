@@ -5,7 +5,6 @@
 //! order, and [`secrets`] and [`folder`] write it. In the running agent, `publisher` keeps the published CA current.
 
 pub mod folder;
-pub mod generate;
 pub mod inspect;
 pub mod plan;
 pub(crate) mod publisher;
@@ -15,15 +14,15 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, ensure};
+use gateway_agent_support::program::errors::error_text;
+use gateway_agent_support::tls::generate::{CertificateOwner, ControlPlaneLocation, GeneratedCertificates};
 use gateway_api::config::DEFAULT_CONTROLLER_NAMESPACE;
 
 use self::folder::CertificateFolder;
-use self::generate::{CertificateOwner, ControlPlaneLocation, GeneratedCertificates};
 use self::plan::{CertgenPlan, CertgenStep, CertificateFinding, CertificateState, ExistingCertificates};
 use self::secrets::{CertificateSecrets, WebhookPatch};
 use crate::cluster::ClusterSettings;
 use crate::program::args::Certgen;
-use crate::program::errors::error_text;
 use crate::program::settings::ProcessEnvironment;
 
 /// Where certificates are kept.
@@ -171,7 +170,7 @@ impl CertificateStore {
     async fn write(
         &self,
         holder: CertificateOwner,
-        material: &crate::tls::server_config::TlsFiles,
+        material: &gateway_agent_support::tls::server_config::TlsFiles,
     ) -> anyhow::Result<()> {
         match self {
             Self::Cluster(cluster) => cluster.write(holder, material).await,

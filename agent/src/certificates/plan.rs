@@ -7,9 +7,10 @@
 use std::collections::BTreeMap;
 use std::time::SystemTime;
 
-use super::generate::{CertificateOwner, CertificatePair, GeneratedCertificates};
+use gateway_agent_support::tls::generate::{CertificateOwner, CertificatePair, GeneratedCertificates};
+use gateway_agent_support::tls::server_config::TlsFiles;
+
 use super::inspect::{EXPIRY_WARNING, ValidCertificate, days, inspect};
-use crate::tls::server_config::TlsFiles;
 
 /// The certificates and secret that already exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -209,8 +210,9 @@ fn signed_by(fresh: &GeneratedCertificates, holder: CertificateOwner, authoritie
 mod tests {
     use std::time::Duration;
 
+    use gateway_agent_support::tls::generate::ControlPlaneLocation;
+
     use super::*;
-    use crate::certificates::generate::ControlPlaneLocation;
 
     /// The current time in whole seconds, the resolution of certificates.
     fn now() -> SystemTime {

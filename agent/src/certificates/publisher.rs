@@ -11,6 +11,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow};
 use futures::StreamExt as _;
+use gateway_agent_support::cluster::watching;
+use gateway_agent_support::program::clock::Clock;
+use gateway_agent_support::program::errors::error_text;
+use gateway_agent_support::tls::generate::CertificateOwner;
+use gateway_agent_support::tls::server_config::{TlsFiles, certificates};
+use gateway_tls_client::clock_skew;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::admissionregistration::v1::MutatingWebhookConfiguration;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
@@ -20,14 +26,8 @@ use kube::{Api, ResourceExt as _};
 use serde_json::json;
 use tokio::sync::watch;
 
-use super::generate::CertificateOwner;
 use super::inspect::to_pem;
 use super::secrets::{CA_CONFIG_MAP, CA_KEY, CertificateSecrets, is_conflict, set_ca_bundle};
-use crate::cluster::watching;
-use crate::program::clock::Clock;
-use crate::program::errors::error_text;
-use crate::tls::clock_skew;
-use crate::tls::server_config::{TlsFiles, certificates};
 
 /// How often the bundles are compared while the Secret doesn't change.
 const INTERVAL: Duration = Duration::from_secs(30);

@@ -4,6 +4,8 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context as _;
+use gateway_agent_support::tls::generate::{CertificateOwner, random_secret};
+use gateway_agent_support::tls::server_config::TlsFiles;
 use gateway_api::names::OIDC_HMAC_SECRET;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::admissionregistration::v1::MutatingWebhookConfiguration;
@@ -11,9 +13,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::api::{ObjectMeta, PostParams};
 use kube::{Api, Client, ResourceExt as _};
 
-use super::generate::{CertificateOwner, random_secret};
 use super::plan::ExistingCertificates;
-use crate::tls::server_config::TlsFiles;
 
 /// The Secret that signs OIDC's cookies.
 const OIDC_SECRET: &str = OIDC_HMAC_SECRET;

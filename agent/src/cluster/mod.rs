@@ -4,6 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use gateway_agent_controller::leader::{self, Election};
+use gateway_agent_controller::status_writer::StatusWriter;
+use gateway_agent_controller::translation::LatestTranslation;
+use gateway_agent_diagnosis::events::EventWriter;
+use gateway_agent_diagnosis::evidence::rate_limits::RateLimitStatus;
+use gateway_agent_diagnosis::unprotected::UnprotectedRoutes;
+use gateway_agent_infra::kube::Reconciler;
+use gateway_agent_infra::remote::status::{RemoteStatus, with_results};
+use gateway_agent_provider::kube::{StatusCache, WatchSettings};
+use gateway_agent_support::cluster::watching::READ_TIMEOUT;
+use gateway_agent_support::metrics::Metrics;
+use gateway_agent_support::program::tasks::Tasks;
+use gateway_agent_xds::ledger::Ledger;
 use gateway_api::config::Config;
 use gateway_api::duration;
 use gateway_api::envoy_gateway::EnvoyGateway;
@@ -19,24 +32,9 @@ use tower::layer::layer_fn;
 use tower::util::{MapFutureLayer, MapRequestLayer};
 
 use crate::cluster::metrics::ClientMetrics;
-use crate::cluster::watching::READ_TIMEOUT;
-use crate::events::EventWriter;
-use crate::evidence::rate_limits::RateLimitStatus;
-use crate::infra::kube::Reconciler;
-use crate::infra::remote::status::{RemoteStatus, with_results};
-use crate::leader::{self, Election};
-use crate::metrics::Metrics;
-use crate::program::tasks::Tasks;
-use crate::provider::kube::{StatusCache, WatchSettings};
-use crate::status_writer::StatusWriter;
-use crate::translation::LatestTranslation;
-use crate::translation::unprotected::UnprotectedRoutes;
-use crate::xds::ledger::Ledger;
 
 mod consistent_reads;
 mod metrics;
-pub(super) mod requests;
-pub(super) mod watching;
 
 /// The Lease replicas share, as Envoy Gateway names it: an agent and an Envoy Gateway never lead at the same time.
 const LEASE: &str = "5b9825d2.gateway.envoyproxy.io";
@@ -287,11 +285,12 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use futures::StreamExt as _;
+    use gateway_agent_support::cluster::watching;
+    use gateway_agent_support::program::clock::Clock;
+    use gateway_agent_support::program::test_waiting::completed;
     use k8s_openapi::api::core::v1::Service;
 
     use super::*;
-    use crate::program::clock::Clock;
-    use crate::program::test_waiting::completed;
 
     #[tokio::test]
     async fn streaming_and_paginated_lists_request_the_most_recent_state() {

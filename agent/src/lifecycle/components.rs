@@ -4,6 +4,48 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
+use gateway_agent_controller::externals::last_good::discovery_store::DiscoveryStore;
+use gateway_agent_controller::externals::last_good::restorer::RestoreSources;
+use gateway_agent_controller::host_ports::PortOwners;
+use gateway_agent_controller::translation::quarantine_store::QuarantineStore;
+use gateway_agent_controller::translation::{
+    self, ExternalChannels, LatestTranslation, QuarantineInputs, TranslationOutputs,
+};
+use gateway_agent_controller::{extension_servers, externals};
+use gateway_agent_diagnosis::access::Access;
+use gateway_agent_diagnosis::events::Publisher;
+use gateway_agent_diagnosis::evidence::EvidenceSources;
+use gateway_agent_diagnosis::evidence::peers::Peers;
+use gateway_agent_diagnosis::evidence::pods::ProxyPods;
+use gateway_agent_diagnosis::evidence::rate_limits::RateLimitStatus;
+use gateway_agent_diagnosis::evidence::write_time::WriteTimeSource;
+use gateway_agent_diagnosis::paging::Pager;
+use gateway_agent_diagnosis::query_service::explain_service::ExplainService;
+use gateway_agent_diagnosis::query_service::freshness::FreshnessCheck;
+use gateway_agent_diagnosis::query_service::kept_expressions::KeptExpressions;
+use gateway_agent_diagnosis::query_service::preview::Previewer;
+use gateway_agent_diagnosis::unprotected::UnprotectedRoutes;
+use gateway_agent_diagnosis::{attribution, query_service};
+use gateway_agent_history::journal::Journal;
+use gateway_agent_history::request_log::rates;
+use gateway_agent_history::request_log::store::RequestLog;
+use gateway_agent_infra::host::Host;
+use gateway_agent_infra::remote;
+use gateway_agent_infra::remote::status::{RemoteResults, RemoteStatus};
+use gateway_agent_infra::topology_webhook::TopologyWebhook;
+use gateway_agent_provider::file::{LastValidFiles, ScanRequests};
+use gateway_agent_provider::{self as provider, LoadedObjects};
+use gateway_agent_support::cluster::replicas::ReplicaClient;
+use gateway_agent_support::metrics::Metrics;
+use gateway_agent_support::program::private_files;
+use gateway_agent_support::program::tasks::Tasks;
+use gateway_agent_support::telemetry;
+use gateway_agent_xds::authentication::{self, ProxyAuthenticator};
+use gateway_agent_xds::cache::SnapshotCache;
+use gateway_agent_xds::ledger::Ledger;
+use gateway_agent_xds::metrics::XdsMetrics;
+use gateway_agent_xds::service::{XdsOptions, XdsServer};
+use gateway_agent_xds::tls::{self, ProxyCredentials, Transport};
 use gateway_api::config::{Config, SecretKey};
 use gateway_api::envoy_gateway::RuntimeFlag;
 use gateway_api::names::{HOST_API_SOCKET, HOST_XDS_SOCKET};
@@ -16,52 +58,13 @@ use tracing::info;
 use super::host::count_envoys;
 use super::listeners::{Listeners, local_address_of};
 use super::older_proxies;
-use crate::access::Access;
 use crate::admin::{self, AdminState};
 use crate::certificates::publisher::CaPublisher;
 use crate::certificates::secrets::CertificateSecrets;
 use crate::cluster::{ClusterHandles, ClusterInputs, ClusterSettings};
-use crate::events::Publisher;
-use crate::evidence::EvidenceSources;
-use crate::evidence::peers::Peers;
-use crate::evidence::pods::ProxyPods;
-use crate::evidence::rate_limits::RateLimitStatus;
-use crate::evidence::write_time::WriteTimeSource;
-use crate::externals::last_good::discovery_store::DiscoveryStore;
-use crate::externals::last_good::restorer::RestoreSources;
-use crate::infra::host::Host;
-use crate::infra::host::ports::PortOwners;
-use crate::infra::remote;
-use crate::infra::remote::status::{RemoteResults, RemoteStatus};
-use crate::infra::topology_webhook::TopologyWebhook;
-use crate::metrics::Metrics;
-use crate::paging::Pager;
+use crate::lifecycle::rate_limit::start as start_rate_limit;
 use crate::program::logging::LogLevel;
-use crate::program::private_files;
 use crate::program::settings::Settings;
-use crate::program::tasks::Tasks;
-use crate::provider::file::{LastValidFiles, ScanRequests};
-use crate::provider::{self, LoadedObjects};
-use crate::query_service::explain_service::ExplainService;
-use crate::query_service::freshness::FreshnessCheck;
-use crate::query_service::kept_expressions::KeptExpressions;
-use crate::query_service::preview::Previewer;
-use crate::rate_limit::start::start as start_rate_limit;
-use crate::request_log::rates;
-use crate::request_log::store::RequestLog;
-use crate::translation::journal::Journal;
-use crate::translation::quarantine_store::QuarantineStore;
-use crate::translation::unprotected::UnprotectedRoutes;
-use crate::translation::{
-    self, ExternalChannels, LatestTranslation, QuarantineInputs, TranslationOutputs, attribution,
-};
-use crate::xds::authentication::{self, ProxyAuthenticator};
-use crate::xds::cache::SnapshotCache;
-use crate::xds::ledger::Ledger;
-use crate::xds::metrics::XdsMetrics;
-use crate::xds::service::{XdsOptions, XdsServer};
-use crate::xds::tls::{self, ProxyCredentials, Transport};
-use crate::{extension_servers, externals, query_service, telemetry};
 
 /// How many verdicts on rejected objects can queue for the next translation. Any others are found again after it.
 const VERDICT_QUEUE: usize = 16;
@@ -80,6 +83,7 @@ pub(super) struct Components<'s> {
     config: Arc<Config>,
     client: Option<Client>,
     metrics: Metrics,
+    journal: Journal,
     request_log: Option<RequestLog>,
     scans: ScanRequests,
 }
@@ -172,7 +176,7 @@ impl<'s> Components<'s> {
             snapshots: SnapshotCache::new(),
             latest: translated,
             cache: translation::SharedCache::default(),
-            journal,
+            journal: Arc::new(journal.clone()),
             metrics: metrics.clone(),
             xds_metrics: metrics.with_registry(XdsMetrics::new),
             ports: port_owners.map(|owners| Arc::new(Mutex::new(owners))),
@@ -190,6 +194,7 @@ impl<'s> Components<'s> {
             config: Arc::new(config),
             client,
             metrics,
+            journal,
             request_log,
             scans: ScanRequests::default(),
         };
@@ -228,7 +233,7 @@ impl<'s> Components<'s> {
         };
 
         let options = self.xds_options(&transport);
-        crate::xds::metrics::register(&self.metrics, self.ledger.clone());
+        gateway_agent_xds::metrics::register(&self.metrics, self.ledger.clone());
         let server = XdsServer::new(self.snapshots.clone(), self.ledger.clone(), metrics.clone(), options);
         match listener {
             Some(listener) => tls::serve(server, listener, transport, metrics.clone(), tasks, stop)?,
@@ -254,7 +259,7 @@ impl<'s> Components<'s> {
                 .as_ref()
                 .map_or(defaults.drain_time, |host| host.drain_timeout),
             authentication: self.proxy_authenticator(transport),
-            request_log: self.request_log.clone(),
+            request_log: self.request_log.clone().map(|log| Arc::new(log) as _),
             ..defaults
         }
     }
@@ -284,7 +289,12 @@ impl<'s> Components<'s> {
         let cluster = self.settings.cluster.as_ref()?;
         let namespace = self.config.controller_namespace.clone();
         let certificates = self.settings.certificates.clone()?;
-        Some(Peers::new(client, namespace, cluster.pod.clone(), certificates))
+        Some(Peers::new(ReplicaClient::new(
+            client,
+            namespace,
+            cluster.pod.clone(),
+            certificates,
+        )))
     }
 
     fn serve_rate_limits(
@@ -461,7 +471,7 @@ impl<'s> Components<'s> {
         let service = ExplainService {
             latest: self.latest.clone(),
             evidence,
-            journal: outputs.journal.clone(),
+            journal: self.journal.clone(),
             previews: Previewer::new(Arc::clone(config), outputs.cache.clone(), client.clone()),
             write_times,
             freshness,
@@ -558,7 +568,7 @@ impl<'s> Components<'s> {
         let module_server = (modules, settings.certificates.clone());
         let last_good = RestoreSources {
             discovery: self.discovery_store(),
-            peers: peers.clone(),
+            peers: peers.as_ref().map(|peers| peers.client.clone()),
             objects,
             latest: latest.clone(),
         };

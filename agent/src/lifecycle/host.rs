@@ -5,6 +5,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use gateway_agent_controller::translation::PublishedTranslation;
+use gateway_agent_infra::host::plan::{plan, tune};
+use gateway_agent_infra::host::{DesiredFleets, Host, HostConfig, HostStatus, envoy_binary};
+use gateway_agent_support::metrics::Metrics;
 use gateway_api::envoy_gateway::behavior::Conventions;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::names::ENVOY_VERSION;
@@ -13,11 +17,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
-use crate::infra::host::plan::{plan, tune};
-use crate::infra::host::{DesiredFleets, Host, HostConfig, HostStatus, envoy_binary};
-use crate::metrics::Metrics;
 use crate::program::settings::HostSettings;
-use crate::translation::PublishedTranslation;
 
 pub(super) fn start(settings: &HostSettings, guard_program: PathBuf) -> anyhow::Result<Host> {
     let HostSettings {

@@ -3,10 +3,10 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use anyhow::Context as _;
+use gateway_agent_support::program::sockets;
 use tokio::net::TcpListener;
 
 use crate::program::settings::Settings;
-use crate::program::sockets;
 
 /// The agent's bound addresses, including ports that the OS assigned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,6 +4,7 @@ mod components;
 mod host;
 mod listeners;
 mod older_proxies;
+pub mod rate_limit;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,14 +15,14 @@ use tracing::{error, info, warn};
 use self::components::Components;
 pub use self::listeners::BoundAddresses;
 use self::listeners::Listeners;
-use crate::infra::host::Host;
-use crate::program::errors::error_text;
 use crate::program::logging::LogLevel;
 use crate::program::settings::Settings;
-use crate::program::tasks::Tasks;
-use crate::translation::LatestTranslation;
-use crate::xds::cache::SnapshotCache;
-use crate::xds::ledger::Ledger;
+use gateway_agent_controller::translation::LatestTranslation;
+use gateway_agent_infra::host::Host;
+use gateway_agent_support::program::errors::error_text;
+use gateway_agent_support::program::tasks::Tasks;
+use gateway_agent_xds::cache::SnapshotCache;
+use gateway_agent_xds::ledger::Ledger;
 
 /// A running agent. Dropped without [`Agent::shut_down`] it stops serving and leaves its Envoys to their guards.
 pub struct Agent {

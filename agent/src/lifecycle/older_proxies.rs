@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use gateway_agent_diagnosis::evidence::peers::{PeerResponses, Peers};
+use gateway_agent_support::program::waiting::{changed, sleep_until, with_jitter};
+use gateway_agent_xds::ledger::Ledger;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_resources::envoy_versions::OlderProxies;
 use tokio::sync::watch;
-
-use crate::evidence::peers::{PeerResponses, Peers};
-use crate::program::waiting::{changed, sleep_until, with_jitter};
-use crate::xds::ledger::Ledger;
 
 /// How often the other replicas are queried.
 const POLL: Duration = Duration::from_secs(15);

@@ -5,9 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args as ClapArgs, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
+use gateway_agent_infra::shutdown_manager::{ManagerArgs, ShutdownArgs};
 use gateway_api::duration;
-
-use crate::infra::shutdown_manager::{ManagerArgs, ShutdownArgs};
 
 /// The program: the agent itself, or one of its smaller jobs.
 #[derive(Clone, Debug, Parser)]

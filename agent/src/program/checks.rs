@@ -1,50 +1,16 @@
-//! Checks of the configuration file beyond its types: durations, deprecated fields and the default EnvoyProxy.
+//! Checks of the configuration file beyond its types: deprecated fields and the default EnvoyProxy.
 
-use std::time::Duration;
-
-use anyhow::{bail, ensure};
+use anyhow::bail;
+use gateway_agent_support::program::durations::debounce;
 use gateway_api::config::Config;
 use gateway_api::diagnostic::Diagnostic;
-use gateway_api::duration;
+use gateway_api::envoy_gateway::EnvoyGateway;
 use gateway_api::envoy_gateway::behavior::Conventions;
 use gateway_api::envoy_gateway::extension::{ExtensionService, GroupVersionKind};
-use gateway_api::envoy_gateway::{Debounce, EnvoyGateway};
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::kinds::{Capability, ObjectKind};
 use gateway_resources::decode::ManifestFinding;
 use gateway_translate::fleets::envoy_proxy;
-
-/// Validates that a duration of the configuration, if set, is greater than zero.
-pub(crate) fn positive(time: Option<duration::Duration>, field: &str) -> anyhow::Result<Option<Duration>> {
-    let Some(time) = time else { return Ok(None) };
-    match u64::try_from(time.as_nanos()) {
-        Ok(nanos) if nanos > 0 => Ok(Some(Duration::from_nanos(nanos))),
-        _ => bail!("{field} must be greater than zero"),
-    }
-}
-
-/// When a batch of changes ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Batching {
-    /// This long after its last change.
-    pub(crate) after: Duration,
-    /// This long after its first change, at the latest.
-    pub(crate) max: Duration,
-}
-
-/// The `debounce` of `file`, with its defaults.
-pub(crate) fn debounce(file: &EnvoyGateway) -> anyhow::Result<Option<Batching>> {
-    let Some(Debounce { after, max }) = &file.debounce else {
-        return Ok(None);
-    };
-    let after = positive(*after, "debounce.after")?.unwrap_or(Duration::from_millis(100));
-    let max = positive(*max, "debounce.max")?.unwrap_or(Duration::from_secs(10));
-    ensure!(
-        max >= after,
-        "debounce.max {max:?} must be at least debounce.after {after:?}"
-    );
-    Ok(Some(Batching { after, max }))
-}
 
 /// The warnings about `file`, which is called `name`.
 ///
@@ -192,6 +158,9 @@ fn is_built_in(backend: &GroupVersionKind) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use gateway_agent_support::program::durations::Batching;
     use gateway_resources::decode;
 
     use super::*;

@@ -8,6 +8,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Registry, reload};
 
 use crate::program::args::LogFormat;
+use crate::program::log_targets::with_current_targets;
 
 /// A handle for reading and changing the log level. Clones share the level.
 #[derive(Clone)]
@@ -75,26 +76,8 @@ impl LogLevel {
 /// errors once. A log level can still enable these modules by name.
 const SILENCED_LIBRARIES: &str = "kube_client=off,kube_runtime=off";
 
-/// Log targets of earlier releases, each with the module that has replaced it.
-const RENAMED_TARGETS: [(&str, &str); 2] = [
-    ("gateway_agent::api", "gateway_agent::query_service"),
-    ("gateway_agent::agent", "gateway_agent::lifecycle"),
-];
-
-/// One directive of a filter, with the current name of its target.
-fn with_current_target(directive: &str) -> String {
-    for (old, new) in RENAMED_TARGETS {
-        if let Some(rest) = directive.trim_start().strip_prefix(old)
-            && (rest.is_empty() || rest.starts_with([':', '=', '[']))
-        {
-            return format!("{new}{rest}");
-        }
-    }
-    directive.to_owned()
-}
-
 fn parse(level: &str) -> Result<EnvFilter, String> {
-    let directives = level.split(',').map(with_current_target).collect::<Vec<_>>().join(",");
+    let directives = with_current_targets(level);
     EnvFilter::builder()
         .parse(format!("{SILENCED_LIBRARIES},{directives}"))
         .map_err(|_| {
@@ -122,9 +105,9 @@ mod tests {
         let subscriber = tracing_subscriber::registry().with(parse(filter).unwrap());
         tracing::subscriber::with_default(subscriber, || {
             [
-                tracing::enabled!(target: "gateway_agent::query_service::preview", tracing::Level::DEBUG),
+                tracing::enabled!(target: "gateway_agent_diagnosis::query_service::preview", tracing::Level::DEBUG),
                 tracing::enabled!(target: "gateway_agent::lifecycle", tracing::Level::DEBUG),
-                tracing::enabled!(target: "gateway_agent::xds", tracing::Level::DEBUG),
+                tracing::enabled!(target: "gateway_agent_xds", tracing::Level::DEBUG),
             ]
         })
     }
@@ -143,6 +126,11 @@ mod tests {
                 "info,gateway_agent::query_service=debug,gateway_agent::lifecycle=debug",
                 [true, true, false],
             ),
+            ("info,gateway_agent::xds=debug", [false, false, true]),
+            ("info,gateway_agent_xds=debug", [false, false, true]),
+            ("gateway_agent=debug", [true, true, true]),
+            ("gateway_agent::xds=warn,gateway_agent=debug", [true, true, false]),
+            ("gateway_agent_diagnosis=warn,gateway_agent=debug", [false, true, true]),
             ("info,gateway_agent::agents=debug", [false, false, false]),
         ] {
             assert_eq!(debug_enabled(filter), enabled, "{filter}");

@@ -3,10 +3,9 @@
 use std::sync::LazyLock;
 use std::time::{Duration, SystemTime};
 
+use gateway_agent_support::metrics::{GaugeSample, Metrics};
 use rustix::process::{Resource, getrlimit};
 use rustix::time::{ClockId, clock_gettime};
-
-use crate::metrics::{GaugeSample, Metrics};
 
 /// When the first agent of this process started, since the Unix epoch. A configuration reload doesn't change it.
 static STARTED: LazyLock<Duration> = LazyLock::new(|| SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default());

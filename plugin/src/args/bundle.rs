@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use gateway_plugin_input::flags::{FileFlags, KustomizeFlags};
 
-use super::source::{AgentFlags, FileFlags, KustomizeFlags};
+use super::source::AgentFlags;
 
 /// The arguments of `bundle`.
 #[derive(Debug, Args)]

@@ -4,10 +4,11 @@ use std::path::PathBuf;
 
 use clap::{Arg, ArgAction, Args};
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_plugin_input::flags::TreeFlags;
 
 use super::connection::ConnectionFlags;
 use super::output::DocumentFormat;
-use super::source::{CONTROL_PLANE_NAMESPACE, TreeFlags};
+use super::source::CONTROL_PLANE_NAMESPACE;
 
 /// The arguments of `convert`.
 #[derive(Debug, Args)]

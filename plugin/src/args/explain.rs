@@ -5,10 +5,11 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use gateway_api::duration;
 use gateway_evidence::history::HISTORY_SECONDS;
+use gateway_plugin_input::flags::{FileFlags, TreeFlags};
 
 use super::output::{FailOn, Format};
 use super::selection::ScopeFlags;
-use super::source::{AgentFlags, FileFlags, TreeFlags};
+use super::source::AgentFlags;
 
 /// The arguments of `explain`.
 #[derive(Debug, Args)]

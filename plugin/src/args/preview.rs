@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use gateway_plugin_input::flags::{FileFlags, TreeFlags};
 
 use super::output::FailOn;
 use super::selection::NamespaceFlag;
-use super::source::{AgentFlags, FileFlags, TreeFlags};
+use super::source::AgentFlags;
 
 /// The arguments of `analyze`.
 #[derive(Debug, Args)]

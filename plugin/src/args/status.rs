@@ -1,11 +1,11 @@
 //! The arguments of `status`.
 
 use clap::Args;
+use gateway_plugin_input::flags::{FileFlags, TreeFlags};
 
-use super::output::FailOn;
-use super::output::Format;
+use super::output::{FailOn, Format};
 use super::selection::ScopeFlags;
-use super::source::{AgentFlags, FileFlags, TreeFlags};
+use super::source::AgentFlags;
 
 /// The arguments of `status`.
 #[derive(Debug, Args)]

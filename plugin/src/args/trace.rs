@@ -4,10 +4,11 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use clap::Args;
+use gateway_plugin_input::flags::{FileFlags, TreeFlags};
 
 use super::output::Format;
 use super::selection::NamespaceFlag;
-use super::source::{AgentFlags, FileFlags, TreeFlags};
+use super::source::AgentFlags;
 
 /// The arguments of `trace`.
 #[derive(Debug, Args)]

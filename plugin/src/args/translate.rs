@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use gateway_plugin_input::flags::{FileFlags, KustomizeFlags};
 
 use super::output::DocumentFormat;
-use super::source::{FileFlags, KustomizeFlags};
 
 /// The arguments of `translate`.
 #[derive(Debug, Args)]

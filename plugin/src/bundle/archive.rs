@@ -7,9 +7,9 @@ use std::path::Path;
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
+use gateway_plugin_input::exit::{Exit, Failure};
 
 use super::unpacking::{UnpackError, unpack};
-use crate::exit::{Exit, Failure};
 
 /// File contents by file name.
 pub type BundleFiles = BTreeMap<String, String>;

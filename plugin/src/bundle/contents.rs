@@ -10,6 +10,7 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_findings::report::{ReportedObject, UnreadItem};
 use gateway_pipeline as pipeline;
+use gateway_plugin_input::exit::Failure;
 use gateway_redaction::placeholders::Placeholders;
 use gateway_redaction::{fields, logs, messages, objects, redact_text};
 use gateway_reports::facts::ExplainContext;
@@ -22,7 +23,6 @@ use serde_json::{Value, json};
 
 use super::archive::BundleFiles;
 use super::{BOOTSTRAPS, CONFIGURATION, LOGS, OBJECTS};
-use crate::exit::Failure;
 use crate::offline;
 
 /// Everything that was read, in clear.

@@ -19,6 +19,8 @@ use gateway_inspect::resources::ResourceList;
 use gateway_inspect::traffic::{Traffic, UnresponsiveProxy};
 use gateway_ir::values::regular_expression::cache::ExpressionCache;
 use gateway_pipeline::{self as pipeline, PipelineOutput};
+use gateway_plugin_input::decoding::Configuration;
+use gateway_plugin_input::exit::{Exit, Failure};
 use gateway_preview::preview;
 use gateway_preview::report::Preview;
 use gateway_proto::v1::{
@@ -49,8 +51,7 @@ use super::{
 };
 use crate::client::local;
 use crate::client::queries::{Queries, needs_agent};
-use crate::exit::{Exit, Failure};
-use crate::offline::{self, Configuration};
+use crate::offline;
 
 const WITH_PROXIES: &str = "to include them, create the bundle with `bundle --with-proxies`";
 

@@ -17,6 +17,7 @@ use gateway_inspect::levels::LogLevelList;
 use gateway_inspect::resources::ResourceList;
 use gateway_inspect::timeline::{Observation, RowKind, Timeline};
 use gateway_inspect::traffic::{Sample, UnresponsiveProxy};
+use gateway_plugin_input::exit::{ASK_FOR_PERMISSION, Exit, Failure, FailureCause};
 use gateway_preview::report::Preview;
 use gateway_proto::v1::agent_client::AgentClient;
 use gateway_proto::v1::inspect_client::InspectClient;
@@ -34,6 +35,7 @@ use gateway_trace::request::Request as Traced;
 use hyper_util::rt::TokioIo;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use tokio_rustls::rustls::{self, AlertDescription};
 use tonic::metadata::{KeyAndValueRef, MetadataMap};
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
@@ -44,7 +46,6 @@ use super::location::{AgentLocation, local, url};
 use super::queries::{Queries, manifest, needs_agent};
 use crate::args::connection::ConnectionFlags;
 use crate::cluster::{self, Cluster, error_chain};
-use crate::exit::{ASK_FOR_PERMISSION, Exit, Failure};
 use crate::tunnel;
 
 /// The maximum size of a response, in bytes. Thousands of rows take a few MiB.
@@ -228,11 +229,12 @@ impl RunningAgent<'_> {
     /// Why the agent can't be reached; `None` if it responds, even with a refusal.
     pub(super) fn unreachable_reason(&self) -> Option<Failure> {
         let failure = cluster::block_on(self.with_timeout(Duration::ZERO, self.ping())).err()?;
-        let Failure::Message { exit, message, .. } = &failure else {
+        let Failure::Message { exit, cause, .. } = &failure else {
             return None;
         };
         // An agent that rejects the client certificate is running.
-        let is_unreachable = matches!(exit, Exit::Undetermined | Exit::TimedOut) && !message.contains("UnknownCA");
+        let is_unreachable =
+            matches!(exit, Exit::Undetermined | Exit::TimedOut) && *cause != Some(FailureCause::CertificateRejected);
         is_unreachable.then_some(failure)
     }
 
@@ -241,8 +243,7 @@ impl RunningAgent<'_> {
         let mut client = AgentClient::new(self.connect().await?);
         match client.version(VersionRequest {}).await {
             Err(status) if matches!(status.code(), Code::Unknown | Code::Unavailable | Code::Cancelled) => {
-                let message = format!("{}: {}", self.location, error_chain(&status));
-                Err(Failure::new(Exit::Undetermined, message))
+                Err(connection_failure(&self.location.to_string(), &status))
             }
             Ok(_) | Err(_) => Ok(()),
         }
@@ -588,12 +589,7 @@ async fn tunnel_channel(tunnel: tunnel::Tunnel) -> Result<Channel, Failure> {
     Endpoint::from_static("http://envoy-gateway")
         .connect_with_connector(connector)
         .await
-        .map_err(|error| {
-            Failure::new(
-                Exit::Undetermined,
-                format!("the agent doesn't respond: {}", error_chain(&error)),
-            )
-        })
+        .map_err(|error| connection_failure("the agent doesn't respond", &error))
 }
 
 /// Whether the connection failed. A status that the agent sent has no source.
@@ -641,4 +637,17 @@ fn parse_response<T: DeserializeOwned>(json: &[u8]) -> Result<T, Failure> {
         Failure::new(Exit::Undetermined, format!("can't parse the agent's response: {error}"))
             .hint("the agent and plugin versions may differ: check with `kubectl gateway version`")
     })
+}
+
+/// The failure of a connection to the agent. Its message starts with `context`.
+fn connection_failure(context: &str, error: &(dyn std::error::Error + 'static)) -> Failure {
+    let why = error_chain(error);
+    let failure = Failure::new(Exit::Undetermined, format!("{context}: {why}"));
+    // h2 gives its streams only the text of an IO error, so the alert can't be found by its type.
+    let alert = rustls::Error::AlertReceived(AlertDescription::UnknownCA);
+    if why.contains(&alert.to_string()) {
+        failure.caused_by(FailureCause::CertificateRejected)
+    } else {
+        failure
+    }
 }

@@ -11,6 +11,7 @@ use gateway_graph::Graph;
 use gateway_inspect::levels::LogLevelList;
 use gateway_inspect::resources::ResourceList;
 use gateway_inspect::traffic::UnresponsiveProxy;
+use gateway_plugin_input::exit::Failure;
 use gateway_preview::report::Preview;
 use gateway_proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
@@ -25,7 +26,6 @@ use serde_json::Value;
 use super::agent::{RunningAgent, target};
 use super::direct::DirectClient;
 use super::queries::Queries;
-use crate::exit::Failure;
 
 /// The agent, and the cluster's objects for what the agent leaves to others. They are read only if it does.
 #[derive(Debug)]
@@ -154,13 +154,13 @@ impl Queries for AgentBesideOthers<'_> {
 mod tests {
     use std::collections::BTreeSet;
 
+    use gateway_plugin_input::exit::Exit;
     use serde_json::json;
 
     use super::*;
     use crate::args::source::AgentFlags;
     use crate::client::direct::absence::AgentAbsence;
     use crate::client::location::AgentLocation;
-    use crate::exit::Exit;
 
     #[test]
     fn trace_without_a_route_fails_if_the_agent_does_not_list_its_gateways() {

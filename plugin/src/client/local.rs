@@ -8,14 +8,13 @@ use gateway_findings::extension_kind::parse_type_and_name;
 use gateway_findings::query::ExplainQuery;
 use gateway_graph::{self as graph, Graph, ReadableObjects, Selection};
 use gateway_ir::values::regular_expression::cache::ExpressionCache;
+use gateway_plugin_input::exit::Failure;
 use gateway_proto::v1::Target;
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::filter::{Filter, LabelTerm};
 use gateway_trace::report::Trace;
 use gateway_trace::request::Request;
 use gateway_trace::{self as trace, AmbiguousGateway};
-
-use crate::exit::Failure;
 
 /// The filter of a list request, for a control plane with `config`.
 pub(crate) fn filter(

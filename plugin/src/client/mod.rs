@@ -28,11 +28,12 @@ pub(crate) use self::location::local_agent_is_running;
 use self::network_policies::{NetworkPolicyCheck, PolicySources};
 pub use self::queries::Queries;
 use crate::args::connection::ConnectionFlags;
-use crate::args::source::{AgentFlags, FileFlags};
+use crate::args::source::AgentFlags;
 use crate::bundle::support_bundle::SupportBundle;
 use crate::cluster::{self, Cluster};
-use crate::exit::{Exit, Failure};
 use crate::render::printer::Printer;
+use gateway_plugin_input::exit::{Exit, Failure};
+use gateway_plugin_input::flags::FileFlags;
 
 /// The source that the flags select. It dereferences to its [`Queries`].
 #[derive(Debug)]

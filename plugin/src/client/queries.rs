@@ -10,6 +10,7 @@ use gateway_graph::Graph;
 use gateway_inspect::levels::LogLevelList;
 use gateway_inspect::resources::ResourceList;
 use gateway_inspect::traffic::UnresponsiveProxy;
+use gateway_plugin_input::exit::{Exit, Failure};
 use gateway_preview::report::Preview;
 use gateway_proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
@@ -20,8 +21,6 @@ use gateway_reports::status::StatusList;
 use gateway_trace::report::Trace;
 use gateway_trace::request::Request as Traced;
 use serde_json::Value;
-
-use crate::exit::{Exit, Failure};
 
 /// A source of reports. A query fails when the agent is unreachable, times out, refuses or responds in an unknown
 /// version, or when the bundle is damaged or lacks the data.

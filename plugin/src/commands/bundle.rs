@@ -16,6 +16,8 @@ use gateway_findings::shell::ShellCommand;
 use gateway_inspect::resources::ResourceList;
 use gateway_inspect::traffic::{Sample, Traffic, UnresponsiveProxy};
 use gateway_install::SECRETS;
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::input::Reader;
 use gateway_proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, LogLines, LogsRequest, ProxiesRequest, ResourcesRequest,
     StatusRequest, VersionResponse,
@@ -39,13 +41,11 @@ use crate::bundle::{
 use crate::client::{AgentLocation, QueryClient, RunningAgent};
 use crate::cluster::{self, Cluster};
 use crate::cluster_objects::{self, ClusterObjects, ReadScope};
-use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::Reader;
 use crate::installation::live;
 use crate::installation::objects::CONTROL_PLANE_SELECTOR;
 use crate::offline::{self, ParsedInput};
 use crate::render::printer::Printer;
-use crate::tree;
+use crate::repository::renderer;
 
 /// How long traffic is sampled. Envoy merges its latency histograms every five seconds.
 const TRAFFIC_SAMPLE_PERIOD: Duration = Duration::from_secs(6);
@@ -207,7 +207,7 @@ fn collect_objects(
         return Ok(control_plane_namespace(contents, agent));
     }
 
-    let manifests = tree::manifests::read(files, build, reader)?;
+    let manifests = gateway_tree::manifests::read(files, build, renderer::render, reader)?;
     let input = offline::read(manifests, files, reader, printer)?;
     if contents.configuration.is_none() {
         let configuration = &input.configuration;

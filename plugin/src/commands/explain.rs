@@ -9,9 +9,12 @@ use gateway_findings::query::ExplainQuery;
 use gateway_findings::report::{Layer, Report, Verdict};
 use gateway_findings::shell::ShellCommand;
 use gateway_inspect::timeline::{Observation, RowKind, Timeline};
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::input::Reader;
 use gateway_reports as reports;
 use gateway_reports::filter::Filter;
 use gateway_reports::status::{ObjectState, StatusRow, state_of};
+use gateway_tree::cluster::ASSUMED_GATEWAY;
 use serde::Serialize;
 
 use crate::args::explain::{Explain, FixMode};
@@ -20,15 +23,12 @@ use crate::args::selection::{ObjectArgument, targets_with_extension_kinds};
 use crate::client::{QueryClient, local, report_gaps, target};
 use crate::commands::fix::live::LiveCheck;
 use crate::commands::{explain_xds, fix, status};
-use crate::exit::{CommandResult, Exit, Failure};
 use crate::fix_check::PlannedFix;
-use crate::input::Reader;
 use crate::render::inspect::timeline;
 use crate::render::printer::Printer;
 use crate::render::report::report as as_text;
-use crate::tree::cluster::ASSUMED_GATEWAY;
-use crate::tree::fixes::TreeFixer;
-use crate::tree::translation::{TranslatedCluster, TreeInput};
+use crate::repository::fixes::TreeFixer;
+use crate::repository::translation::{TranslatedCluster, TreeInput};
 
 /// The word used instead of a type before the name of an Envoy resource.
 const XDS: &str = "xds";

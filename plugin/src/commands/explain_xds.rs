@@ -1,14 +1,15 @@
 //! `explain xds NAME`: which object an Envoy resource was generated for.
 
 use gateway_inspect::resources::ResourceItem;
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::flags::{FileFlags, KustomizeFlags};
+use gateway_plugin_input::input::Reader;
 use gateway_xds::table::ResourceType;
 
 use super::inspect::snapshot::resources;
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::ScopeFlags;
-use crate::args::source::{AgentFlags, FileFlags, KustomizeFlags};
-use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::Reader;
+use crate::args::source::AgentFlags;
 use crate::render::printer::Printer;
 
 /// Prints the source object of the resource called `name`, or of the route or filter chain of that name.

@@ -18,9 +18,10 @@ pub mod visual;
 pub mod wait;
 mod watch;
 
+use gateway_plugin_input::exit::CommandResult;
+use gateway_plugin_input::input::Reader;
+
 use crate::args::{Cli, Command};
-use crate::exit::CommandResult;
-use crate::input::Reader;
 use crate::render::printer::Printer;
 
 /// Runs the requested command. `program` is the name the program uses for itself.

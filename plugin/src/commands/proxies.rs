@@ -1,6 +1,7 @@
 //! `proxies`: what each Envoy runs, and what it should run.
 
 use gateway_findings::shell::ShellCommand;
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use gateway_proto::v1::ProxiesRequest;
 use gateway_reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState};
 
@@ -8,7 +9,6 @@ use super::watch::watch;
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::proxies::Proxies;
 use crate::client::QueryClient;
-use crate::exit::{CommandResult, Exit, Failure};
 use crate::render::printer::Printer;
 use crate::render::proxies::table;
 

@@ -5,22 +5,21 @@ use std::collections::BTreeSet;
 use gateway_findings::extension_kind::{EXTENSION, as_typed, query_matches};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{LayerName, ReportedObject};
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::input::Reader;
 use gateway_proto::v1::{self as proto, StatusRequest};
 use gateway_reports::filter::{Filter, LabelTerm};
 use gateway_reports::status::{self, ObjectState, StatusList, StatusRow};
+use gateway_tree::cluster::{ASSUMED, ASSUMED_GATEWAY};
 
 use super::watch::watch;
-use crate::args::output::FailOn;
-use crate::args::output::{DocumentFormat, Format};
+use crate::args::output::{DocumentFormat, FailOn, Format};
 use crate::args::selection::{ObjectArgument, ScopeFlags, targets_with_extension_kinds};
 use crate::args::status::Status;
 use crate::client::{QueryClient, report_gaps, target};
-use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::Reader;
 use crate::render::printer::Printer;
 use crate::render::status::{changed_rows, early_rows, remaining_rows, table};
-use crate::tree::cluster::{ASSUMED, ASSUMED_GATEWAY};
-use crate::tree::translation::{TranslatedCluster, TreeInput};
+use crate::repository::translation::{TranslatedCluster, TreeInput};
 
 /// Lists the requested objects.
 ///

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
 use gateway_api::names::ENVOY_VERSION;
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use gateway_proto::v1::{ProxiesRequest, VersionResponse};
 use serde::Serialize;
 
@@ -12,10 +13,9 @@ use crate::args::source::AgentFlags;
 use crate::args::version::Version;
 use crate::client::{AgentLocation, QueryClient, local_agent_is_running};
 use crate::cluster::{self, Cluster};
-use crate::exit::{CommandResult, Exit, Failure};
 use crate::installation::facts::manager::AgentManager;
 use crate::installation::facts::{self, InstalledCrd};
-use crate::installation::gateway_api;
+use crate::installation::gateway_api::VERSION as GATEWAY_API_VERSION;
 use crate::installation::skew::{ComponentVersions, VersionSkew, problems};
 use crate::render::printer::Printer;
 use crate::render::style::{Mark, Style};
@@ -60,7 +60,7 @@ pub fn run(args: &Version, printer: &mut Printer<'_>) -> CommandResult {
 
     let versions = Versions {
         client: env!("CARGO_PKG_VERSION"),
-        gateway_api: gateway_api::VERSION.trim_start_matches('v'),
+        gateway_api: GATEWAY_API_VERSION.trim_start_matches('v'),
         envoy_gateway: "1.10.0",
         envoy: ENVOY_VERSION,
         found,

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::exit::{CommandResult, Failure};
+use gateway_plugin_input::exit::{CommandResult, Failure};
+
 use crate::render::printer::Printer;
 
 /// The polling interval.

@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use base64::Engine as _;
+use gateway_documents::pointer::optional_string_at;
 use gateway_install::{InstallKind, InstallObject, InstallStep, NAME, SECRETS, Validity, validity};
+use gateway_plugin_input::exit::{Exit, Failure};
 use tokio::time::Instant;
 
 use super::facts::ClusterState;
 use super::live::{self, ApplyResult};
-use super::objects::{Key, has_ca_bundle, key, string_at};
+use super::objects::{Key, has_ca_bundle, key};
 use super::waiting;
 use crate::cluster::Cluster;
-use crate::exit::{Exit, Failure};
 use crate::installation::waiting::progress::StepProgress;
 use crate::render::printer::Printer;
 use crate::render::style::Mark;
@@ -239,7 +240,7 @@ impl Installer<'_> {
         let Ok(Some(secret)) = answer else {
             return None;
         };
-        let encoded = string_at(&secret, "/data/tls.crt")?;
+        let encoded = optional_string_at(&secret, "/data/tls.crt")?;
         let pem = base64::engine::general_purpose::STANDARD.decode(encoded).ok()?;
         validity(&pem)
     }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use gateway_documents::pointer::optional_string_at;
 use gateway_install::{InstallKind, InstallObject, InstallStep, MANAGED_BY, MANAGER};
+use gateway_plugin_input::exit::{Exit, Failure};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -10,9 +12,8 @@ use kube::api::{Api, DeleteParams, PostParams};
 use serde_json::Value;
 
 use super::facts::ClusterState;
-use super::objects::{is_ours, key, string_at};
+use super::objects::{is_ours, key};
 use crate::cluster::Cluster;
-use crate::exit::{Exit, Failure};
 
 /// The Secret that holds the backup.
 pub const NAME: &str = gateway_api::names::TAKE_OVER_BACKUP;
@@ -130,8 +131,8 @@ pub async fn load(cluster: &Cluster, namespace: &str) -> Result<Option<Vec<Insta
 fn objects(contents: Vec<Value>) -> Result<Vec<InstallObject>, String> {
     let mut objects = Vec::new();
     for content in contents {
-        let api_version = string_at(&content, "/apiVersion").unwrap_or_default();
-        let kind_name = string_at(&content, "/kind").unwrap_or_default();
+        let api_version = optional_string_at(&content, "/apiVersion").unwrap_or_default();
+        let kind_name = optional_string_at(&content, "/kind").unwrap_or_default();
         let Some(kind) = InstallKind::from_version_and_kind(api_version, kind_name) else {
             return Err(format!("unexpected kind {kind_name}"));
         };

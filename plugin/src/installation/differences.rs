@@ -10,6 +10,8 @@ use gateway_api::names::FLEET_LABELS;
 use gateway_api::raw_object::RawKind;
 use gateway_install::{InstallKind, InstallOptions};
 use gateway_offline::cluster::translation::decode_cluster_objects;
+use gateway_plugin_input::decoding::Configuration;
+use gateway_plugin_input::exit::Failure;
 use gateway_reports::direct::reading::UnreadObjects;
 use gateway_translate::status::differences::{Difference, difference, takeover_differences};
 use serde_json::Value;
@@ -19,8 +21,7 @@ use super::facts::behavior::{BehaviorNotice, notices};
 use super::live::{list, none_if_forbidden};
 use crate::cluster::Cluster;
 use crate::cluster_objects::{ClusterObjects, ReadScope};
-use crate::exit::Failure;
-use crate::offline::{self, Configuration};
+use crate::offline;
 
 /// What was found.
 #[derive(Clone, Debug, Default)]

@@ -2,11 +2,11 @@
 
 use gateway_install::InstallObject;
 use gateway_install::changes::FieldChange;
+use gateway_plugin_input::exit::{Exit, Failure};
 use serde_json::{Value, json};
 
 use super::objects::Key;
 use crate::args::output::DocumentFormat;
-use crate::exit::{Exit, Failure};
 use crate::render::printer::Printer;
 use crate::render::yaml::yaml;
 

@@ -6,6 +6,7 @@ use gateway_api::names::{OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEW
 use gateway_infra::object::envoy_container;
 use gateway_infra::render::render;
 use gateway_infra::settings::InfraSettings;
+use gateway_plugin_input::decoding::Configuration;
 use gateway_resources::Resources;
 use gateway_translate::fleets::fleet::Fleet;
 use gateway_translate::status::differences::Difference;
@@ -15,7 +16,6 @@ use serde_json::Value;
 
 use super::objects::image_name_and_tag;
 use super::version::{Version, version};
-use crate::offline::Configuration;
 
 /// A difference for each Gateway whose proxies, among the `running` Deployments and DaemonSets, would get an image that
 /// isn't known to be at least as new as theirs, or can't be rendered and so would get no new image at all.

@@ -3,8 +3,11 @@
 use std::path::Path;
 use std::time::Duration;
 
+use gateway_documents::pointer::optional_string_at;
 use gateway_findings::shell::ShellCommand;
 use gateway_install::{InstallKind, InstallObject, InstallStep, MANAGED_BY, MANAGER};
+use gateway_plugin_input::exit::{Exit, Failure};
+use gateway_plugin_input::input::{Reader, SourceFile};
 use http_body_util::{BodyExt as _, Limited};
 use kube::client::Body;
 use serde::Deserialize as _;
@@ -12,12 +15,10 @@ use serde_json::Value;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::codegen::http::{Request, Response, StatusCode, Uri};
 
-use super::objects::{annotation, string_at};
+use super::objects::annotation;
 use super::version::{self, Version};
 use crate::args::installation::install::Channel;
 use crate::cluster::{error_chain, proxy_for};
-use crate::exit::{Exit, Failure};
-use crate::input::{Reader, SourceFile};
 
 /// The version that is installed by default.
 pub const VERSION: &str = "v1.7.0";
@@ -196,8 +197,8 @@ fn objects_in(file: &SourceFile) -> Result<Vec<InstallObject>, Failure> {
 
 /// A CRD or its admission policy, without the fields that the API server sets. Any other kind is an error.
 fn object_to_apply(mut content: Value) -> Result<InstallObject, String> {
-    let api_version = string_at(&content, "/apiVersion").unwrap_or_default();
-    let kind_name = string_at(&content, "/kind").unwrap_or_default();
+    let api_version = optional_string_at(&content, "/apiVersion").unwrap_or_default();
+    let kind_name = optional_string_at(&content, "/kind").unwrap_or_default();
     let Some(
         kind @ (InstallKind::CustomResourceDefinition
         | InstallKind::ValidatingAdmissionPolicy

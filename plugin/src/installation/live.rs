@@ -5,13 +5,13 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_documents::reading::read;
 use gateway_install::changes::changes;
 use gateway_install::{InstallKind, InstallObject, MANAGER};
+use gateway_plugin_input::exit::{Exit, Failure};
 use kube::api::{Api, ApiResource, DeleteParams, DynamicObject, ListParams, Patch, PatchParams, PostParams};
 use kube::{Client, Resource};
 use serde::de::{DeserializeOwned, Error as _};
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::exit::{Exit, Failure};
 
 /// The maximum number of concurrent requests.
 pub(crate) const MAX_CONCURRENT_REQUESTS: usize = 16;

@@ -1,6 +1,7 @@
 //! The objects of an installation: their kinds, their keys, and what their labels say about who made them.
 
 use gateway_api::envoy_gateway::behavior::Behavior;
+use gateway_documents::pointer::{items_at, optional_string_at};
 use gateway_install::{CONFIG_KEY, InstallKind, InstallObject, MANAGED_BY, MANAGER, VERSION};
 use serde_json::Value;
 
@@ -57,22 +58,9 @@ pub fn key(object: &InstallObject) -> Key {
 
 /// The key of an object of this kind in the cluster.
 pub fn key_of(kind: InstallKind, value: &Value) -> Key {
-    let namespace = string_at(value, "/metadata/namespace").map(str::to_owned);
-    let name = string_at(value, "/metadata/name").unwrap_or_default();
+    let namespace = optional_string_at(value, "/metadata/namespace").map(str::to_owned);
+    let name = optional_string_at(value, "/metadata/name").unwrap_or_default();
     (kind, namespace, name.to_owned())
-}
-
-/// The string at a JSON pointer.
-pub(super) fn string_at<'v>(value: &'v Value, pointer: &str) -> Option<&'v str> {
-    value.pointer(pointer)?.as_str()
-}
-
-/// The items of the list at a JSON pointer; none if there is no list.
-pub(super) fn items_at<'v>(value: &'v Value, pointer: &str) -> &'v [Value] {
-    match value.pointer(pointer) {
-        Some(Value::Array(items)) => items,
-        _ => &[],
-    }
 }
 
 /// The value of an object's label.
@@ -88,13 +76,14 @@ pub(super) fn annotation<'v>(object: &'v Value, name: &str) -> Option<&'v str> {
 /// Whether an object's status has this condition, and it is true.
 pub(super) fn is_condition_true(object: &Value, condition_type: &str) -> bool {
     items_at(object, "/status/conditions").iter().any(|condition| {
-        string_at(condition, "/type") == Some(condition_type) && string_at(condition, "/status") == Some("True")
+        optional_string_at(condition, "/type") == Some(condition_type)
+            && optional_string_at(condition, "/status") == Some("True")
     })
 }
 
 /// The image of a Deployment's first container.
 pub(super) fn first_image(deployment: &Value) -> Option<&str> {
-    string_at(deployment, "/spec/template/spec/containers/0/image")
+    optional_string_at(deployment, "/spec/template/spec/containers/0/image")
 }
 
 /// `gateway` and `v1.9.0` for `docker.io/envoyproxy/gateway:v1.9.0`.
@@ -114,7 +103,7 @@ pub(super) fn config_text(config_map: &Value) -> Option<&str> {
 
 /// Whether the first webhook of a MutatingWebhookConfiguration has a CA bundle.
 pub(super) fn has_ca_bundle(configuration: &Value) -> bool {
-    string_at(configuration, "/webhooks/0/clientConfig/caBundle").is_some_and(|bundle| !bundle.is_empty())
+    optional_string_at(configuration, "/webhooks/0/clientConfig/caBundle").is_some_and(|bundle| !bundle.is_empty())
 }
 
 /// Whether a document carries our label.
@@ -131,7 +120,9 @@ pub fn is_from_helm_chart(document: &Value) -> bool {
 /// Whether `service` has the port of the agent's API, which Envoy Gateway's Service lacks.
 pub fn has_api_port(service: &Value) -> bool {
     let ports = items_at(service, "/spec/ports");
-    ports.iter().any(|port| string_at(port, "/name") == Some(API_PORT_NAME))
+    ports
+        .iter()
+        .any(|port| optional_string_at(port, "/name") == Some(API_PORT_NAME))
 }
 
 /// `v1.10` if `object`, a Deployment or ConfigMap, is of Envoy Gateway 1.10 or newer. Older ones need no setting.

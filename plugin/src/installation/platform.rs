@@ -1,9 +1,9 @@
 //! Detects Kubernetes distributions that restrict what an installation may do.
 
 use gateway_install::values::Values;
+use gateway_plugin_input::exit::Failure;
 
 use crate::cluster::Cluster;
-use crate::exit::Failure;
 
 /// The distribution that a cluster runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

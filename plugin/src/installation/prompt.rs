@@ -2,7 +2,8 @@
 
 use std::io::{IsTerminal, stderr, stdin};
 
-use crate::exit::{Exit, Failure};
+use gateway_plugin_input::exit::{Exit, Failure};
+
 use crate::render::escape;
 
 /// Asks whether to continue. `yes` skips the prompt.

@@ -6,6 +6,7 @@ use std::path::Path;
 use gateway_api::config::DEFAULT_CONTROLLER_NAMESPACE;
 use gateway_api::envoy_gateway::behavior::Behavior;
 use gateway_api::envoy_proxy::profile;
+use gateway_documents::pointer::optional_string_at;
 use gateway_documents::reading;
 use gateway_install::chart::ChartValues;
 use gateway_install::chart::keys::ValuesKeyCheck;
@@ -13,6 +14,8 @@ use gateway_install::configuration::ConfigFile;
 use gateway_install::options::DEFAULT_INSTANCE;
 use gateway_install::values::{self, Values};
 use gateway_install::{CHART, CLUSTER_DOMAIN, InstallKind, InstallOptions, NAME, VALUES_ANNOTATION};
+use gateway_plugin_input::exit::{Exit, Failure};
+use gateway_plugin_input::input::Reader;
 use gateway_resources::decode;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::ResourceRequirements;
@@ -20,10 +23,8 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::{Value, json};
 
-use super::objects::{annotation, config_text, detect_behavior, first_image, is_from_helm_chart, is_ours, string_at};
+use super::objects::{annotation, config_text, detect_behavior, first_image, is_from_helm_chart, is_ours};
 use crate::args::installation::install::{InstallFlags, NamespaceMode, ProxyProfile};
-use crate::exit::{Exit, Failure};
-use crate::input::Reader;
 use crate::render::printer::Printer;
 
 /// The settings from flags and files. Flags take precedence.
@@ -198,7 +199,7 @@ impl PreviousInstall {
         let Some(deployment) = deployment else {
             return previous;
         };
-        let instance = string_at(deployment, "/spec/selector/matchLabels/app.kubernetes.io~1instance");
+        let instance = optional_string_at(deployment, "/spec/selector/matchLabels/app.kubernetes.io~1instance");
         previous.instance = instance.map(str::to_owned);
         previous.behavior = detect_behavior(deployment);
 
@@ -274,9 +275,9 @@ pub(super) fn saved_values(deployment: &Value) -> serde_json::Result<Option<Valu
 
 /// Whether `autoscaler` targets the agent's Deployment in `namespace`.
 fn scales_agent(autoscaler: &Value, namespace: &str) -> bool {
-    string_at(autoscaler, "/metadata/namespace") == Some(namespace)
-        && string_at(autoscaler, "/spec/scaleTargetRef/kind") == Some(InstallKind::Deployment.kind())
-        && string_at(autoscaler, "/spec/scaleTargetRef/name") == Some(NAME)
+    optional_string_at(autoscaler, "/metadata/namespace") == Some(namespace)
+        && optional_string_at(autoscaler, "/spec/scaleTargetRef/kind") == Some(InstallKind::Deployment.kind())
+        && optional_string_at(autoscaler, "/spec/scaleTargetRef/name") == Some(NAME)
 }
 
 /// The values to carry over from an Envoy Gateway Deployment, since they were set for a reason. Its image isn't carried

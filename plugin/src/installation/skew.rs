@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use crate::args::installation::install::Channel;
 use crate::installation::facts::manager::AgentManager;
-use crate::installation::gateway_api::{self, GatewayApiCrds};
+use crate::installation::gateway_api::{GatewayApiCrds, OLDEST_COMPLETE_VERSION};
 use crate::installation::version::{OLDEST_KUBERNETES, Version, version};
 
 /// A version incompatibility.
@@ -150,7 +150,7 @@ fn gateway_api_skews(versions: &BTreeSet<String>, manager: &AgentManager) -> Vec
 
     let mut skews = Vec::new();
     for installed in versions {
-        if release(installed) < release(gateway_api::OLDEST_COMPLETE_VERSION) {
+        if release(installed) < release(OLDEST_COMPLETE_VERSION) {
             let cause = format!("the Gateway API CRDs have version {installed}, so kinds and fields may be missing");
             let fix = fix_with("upgrade them with `kubectl gateway upgrade --gateway-api-crds=URL`");
             skews.push(VersionSkew {

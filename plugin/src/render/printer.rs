@@ -5,6 +5,7 @@ use std::io::Write;
 
 use gateway_findings::escape::json;
 use gateway_findings::report::ReportedObject;
+use gateway_plugin_input::exit::Failure;
 use serde::Serialize;
 
 use super::escape;
@@ -12,7 +13,6 @@ use super::streamed::StreamedValue;
 use super::style::{Style, Tone};
 use super::yaml::{encoding_error, yaml};
 use crate::args::output::DocumentFormat;
-use crate::exit::Failure;
 
 /// Where output goes and how it looks.
 pub struct Printer<'a> {

@@ -4,11 +4,11 @@ use std::borrow::Cow;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use gateway_findings::escape::json;
+use gateway_plugin_input::exit::{Exit, Failure};
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 use super::escape::is_safe;
-use crate::exit::{Exit, Failure};
 
 /// Words that are booleans in YAML 1.1, in any letter case. A YAML 1.2 serializer doesn't quote them.
 const YAML_1_1_BOOLEANS: [&str; 6] = ["y", "n", "yes", "no", "on", "off"];

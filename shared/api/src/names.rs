@@ -100,6 +100,9 @@ pub fn hash(content: &[u8], bytes: usize) -> String {
         .collect()
 }
 
+/// The annotation that suppresses findings on its object: a comma-separated list of codes.
+pub const SUPPRESS: &str = "explain.kubectl-gateway.io/suppress";
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -16,19 +16,6 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// The string at `pointer` in `object`; empty if there is none.
-pub(crate) fn text_at<'v>(object: &'v Value, pointer: &str) -> &'v str {
-    object.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
-}
-
-/// The items of the list at `pointer` in `object`; empty if there is none.
-pub(crate) fn items_at<'v>(object: &'v Value, pointer: &str) -> &'v [Value] {
-    match object.pointer(pointer) {
-        Some(Value::Array(items)) => items,
-        _ => &[],
-    }
-}
-
 /// The map at `pointer` in `object`, with its numbers and booleans as text. A null removes its key, as in Helm.
 pub(crate) fn texts_by_name(object: &Value, pointer: &str) -> BTreeMap<String, String> {
     let mut texts = BTreeMap::new();

@@ -4,6 +4,7 @@ mod aliases;
 pub mod archive_headers;
 pub mod field_path;
 pub mod field_pattern;
+pub mod pointer;
 pub mod reading;
 pub mod similar;
 pub mod yaml;

@@ -1,5 +1,7 @@
 //! What the guard or the kubelet knows about a proxy's process: whether it keeps restarting, and whether it hangs.
 
+pub use gateway_envoy_process::exit::ProxyExit;
+
 /// Exits that are at most this far apart belong to one series, in milliseconds.
 const SERIES_GAP: u64 = 10 * 60 * 1000;
 /// A series is over this long after its last exit, in milliseconds.
@@ -44,15 +46,6 @@ pub enum HangEvidence {
     SilentWorkers,
     /// The kubelet's readiness probe fails.
     FailedProbe,
-}
-
-/// One unexpected exit of a proxy.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct ProxyExit {
-    /// When it was, in milliseconds since 1970.
-    pub at: u64,
-    /// How it ended, such as `signal 9` or `OOMKilled`.
-    pub reason: String,
 }
 
 /// Several restarts, the last of which is recent.

@@ -1,13 +1,11 @@
 //! The annotation that acknowledges findings: which findings it applies to, and what it does to them.
 
 use gateway_api::kubernetes::metadata::ObjectMeta;
+pub use gateway_api::names::SUPPRESS;
 
 use crate::catalogue::{self, FindingType, has_code};
 use crate::query::ExplainKind;
 use crate::report::{Finding, ReportedObject, Severity};
-
-/// The annotation that suppresses findings on its object: a comma-separated list of codes.
-pub const SUPPRESS: &str = "explain.kubectl-gateway.io/suppress";
 
 /// The errors that are an outcome of traffic which reaches a working configuration, so that they can be intended.
 const OUTCOMES: [FindingType; 9] = [

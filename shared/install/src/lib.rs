@@ -26,7 +26,7 @@ use gateway_resources::crds;
 pub use labels::{CHART, INSTANCE, MANAGED_BY, MANAGER, VERSION};
 pub use object::{InstallKind, InstallObject, InstallStep};
 pub use options::InstallOptions;
-use serde_json::{Value, json};
+use serde_json::json;
 
 /// The key of the configuration file in [`CONFIG_MAP`].
 pub const CONFIG_KEY: &str = "envoy-gateway.yaml";
@@ -116,11 +116,6 @@ fn format_count(name: &str, count: usize) -> String {
     } else {
         format!("{count} {name}s")
     }
-}
-
-/// The string at `pointer` in `value`, or `""`.
-fn string_at<'a>(value: &'a Value, pointer: &str) -> &'a str {
-    value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
 /// The CRDs of `gateway.envoyproxy.io`. Several installations share them, so they have no instance label.

@@ -1,8 +1,7 @@
 //! The objects of an installation, and their kinds.
 
+use gateway_documents::pointer::string_at;
 use serde_json::{Map, Value};
-
-use super::string_at;
 
 /// The steps of an installation, in order: each depends on the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

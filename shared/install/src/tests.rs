@@ -1,5 +1,6 @@
 //! Tests of a whole installation.
 
+use gateway_documents::pointer::string_at;
 use k8s_openapi::api::admissionregistration::v1::MutatingWebhookConfiguration;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::batch::v1::Job;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use gateway_api::names::SUPPRESS;
 use gateway_findings::installation_check::MigrationDifference;
 use gateway_findings::report::{API_VERSION, Fact, Finding, ReportSource, ReportedObject, Severity};
-pub use gateway_findings::suppression::SUPPRESS;
 use gateway_findings::words::list;
 use gateway_trace::request::Request;
 

@@ -2,9 +2,9 @@
 
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_documents::pointer::string_at;
 use gateway_findings::fix::Action;
 use gateway_findings::report::{Finding, ReportedObject};
-use serde_json::Value;
 
 use crate::facts::ExplainContext;
 
@@ -29,7 +29,7 @@ pub fn add_whom_to_ask(context: &ExplainContext<'_>, subject: &ReportedObject, f
     };
     let (kind, namespace) = match &first.action {
         Some(Action::Patch(patch)) => (patch.kind.as_str(), patch.namespace.as_str()),
-        Some(Action::Create(manifest)) => (text_at(manifest, "/kind"), text_at(manifest, "/metadata/namespace")),
+        Some(Action::Create(manifest)) => (string_at(manifest, "/kind"), string_at(manifest, "/metadata/namespace")),
         Some(Action::Command(_)) | None => (finding.object.kind.as_str(), finding.object.namespace.as_str()),
     };
     if !is_out_of_reach(context, subject, kind, namespace) {
@@ -42,8 +42,4 @@ pub fn add_whom_to_ask(context: &ExplainContext<'_>, subject: &ReportedObject, f
         format!("the owner of namespace {namespace}")
     };
     first.text = format!("{}; if you may not, ask {owner}", first.text);
-}
-
-fn text_at<'v>(manifest: &'v Value, pointer: &str) -> &'v str {
-    manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }

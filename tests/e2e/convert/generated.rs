@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use gateway_convert::options::Options;
 use gateway_convert::proof::outcome::Outcome;
 use gateway_convert::proof::prove;
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::{TestResponse, get};
 use gateway_tests::conversion::{CONTROLLER_CONFIG, conversion_of, stand_in_certificate};
@@ -13,7 +14,6 @@ use gateway_tests::manifests::service;
 use gateway_tests::plugin::plugin;
 use gateway_tests::ports;
 use gateway_tests::rng::SeededRng;
-use kubectl_gateway::exit::Exit;
 use serde_json::json;
 
 use super::ConvertedGateway;

@@ -8,12 +8,11 @@ mod traffic;
 
 use std::path::Path;
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::conversion::CONTROLLER_CONFIG;
-use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::plugin::plugin;
-use gateway_tests::ports;
-use kubectl_gateway::exit::Exit;
+use gateway_tests::{envoy, ports};
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::{Child, Command};
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::{TestRequest, TestResponse, get};
@@ -11,7 +12,6 @@ use gateway_tests::manifests::service;
 use gateway_tests::oidc::cookies;
 use gateway_tests::plugin::plugin;
 use gateway_tests::{envoy, ports, tools, wait};
-use kubectl_gateway::exit::Exit;
 use tempfile::TempDir;
 
 use super::{ConvertedGateway, with_test_ports};

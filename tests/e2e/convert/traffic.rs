@@ -1,13 +1,13 @@
 //! What a trace can't show of converted Ingresses: authentication, headers and cookies.
 
 use axum::http::{HeaderMap, StatusCode};
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
 use gateway_tests::manifests::service;
 use gateway_tests::plugin::plugin;
 use gateway_tests::wait;
-use kubectl_gateway::exit::Exit;
 use tokio::net::TcpListener;
 
 use super::{AGENT_CONFIG, ConvertedGateway, with_settings};

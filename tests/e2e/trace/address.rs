@@ -1,9 +1,9 @@
 //! Live traces that the plugin sends to the Gateway's address. Their hostname is localhost, so no DNS server is queried.
 
+use gateway_plugin_input::exit::Exit::{Problem, Success, Usage};
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::ports;
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
-use kubectl_gateway::exit::Exit::{Problem, Success, Usage};
 
 use super::fixture::{HTTP, HTTPS, TO_APP, TraceFixture, app, policy, route};
 

@@ -4,14 +4,12 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
-use gateway_tests::ports;
-use gateway_tests::wait;
+use gateway_tests::{envoy, ports, wait};
 use kubectl_gateway::bundle::archive;
-use kubectl_gateway::exit::Exit;
 
 use super::commands::run_plugin;
 use super::{AGENT, base_manifests_with_services};

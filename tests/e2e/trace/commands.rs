@@ -3,14 +3,12 @@
 use std::ffi::OsString;
 use std::time::Duration;
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::agent::Agent;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
-use gateway_tests::ports;
-use gateway_tests::wait;
-use kubectl_gateway::exit::Exit;
+use gateway_tests::{envoy, ports, wait};
 use kubectl_gateway::render::style::Environment;
 
 use super::{AGENT, base_manifests, base_manifests_with_services};

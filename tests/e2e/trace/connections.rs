@@ -1,9 +1,9 @@
 //! Traces of gRPC calls, WebSockets, PROXY headers, and TCP and UDP routes.
 
+use gateway_plugin_input::exit::Exit::{Problem, Success, Undetermined};
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
-use kubectl_gateway::exit::Exit::{Problem, Success, Undetermined};
 
 use super::fixture::{HTTP, HTTPS, TO_APP, TraceFixture, app, policy, route};
 

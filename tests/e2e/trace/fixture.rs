@@ -2,11 +2,9 @@
 
 use std::ffi::OsString;
 
-use gateway_tests::envoy;
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::host::StandaloneAgent;
-use gateway_tests::ports;
-use gateway_tests::wait;
-use kubectl_gateway::exit::Exit;
+use gateway_tests::{envoy, ports, wait};
 use kubectl_gateway::render::style::Environment;
 use tempfile::TempDir;
 

@@ -8,14 +8,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
-use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
-use gateway_tests::ports;
-use gateway_tests::wait;
-use kubectl_gateway::exit::Exit;
+use gateway_tests::{envoy, ports, wait};
 use serde_json::Value;
 
 use super::commands::run_plugin;

@@ -3,9 +3,9 @@
 use std::io::{self, Write};
 use std::sync::mpsc;
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::agent::Agent;
 use gateway_tests::wait::WAIT_TIMEOUT;
-use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 use serde_json::{Value, json};
 

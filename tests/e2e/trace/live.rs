@@ -6,10 +6,8 @@ use gateway_proto::v1::{SendRequest, TraceRequest};
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
-use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
-use gateway_tests::ports;
-use gateway_tests::wait;
+use gateway_tests::{envoy, ports, wait};
 use gateway_trace::report::{LiveResult, Trace};
 use gateway_trace::request::Request;
 

@@ -2,8 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use gateway_plugin_input::exit::Exit::{Problem, Success};
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
-use kubectl_gateway::exit::Exit::{Problem, Success};
 use ring::hmac;
 use serde_json::{Value, json};
 

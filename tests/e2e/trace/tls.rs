@@ -2,10 +2,10 @@
 
 use std::time::{Duration, SystemTime};
 
+use gateway_plugin_input::exit::Exit::{Problem, Success, Usage};
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{CertAndKey, TestCa, config_map, secret};
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
-use kubectl_gateway::exit::Exit::{Problem, Success, Usage};
 
 use super::fixture::{HTTPS, TO_APP, TraceFixture, app, policy, route};
 

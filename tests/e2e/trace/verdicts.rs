@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use gateway_evidence::live::{FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, ProxyFacts, SnapshotFacts};
+use gateway_plugin_input::exit::Exit::{Problem, Success};
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::sources::Sources;
 use gateway_tests::client::get;
@@ -11,7 +12,6 @@ use gateway_tests::wait;
 use gateway_trace::report::Rating;
 use gateway_trace::request::Request;
 use gateway_trace::trace;
-use kubectl_gateway::exit::Exit::{Problem, Success};
 use tokio::net::UdpSocket;
 
 use super::fixture::{HTTP, TO_APP, TraceFixture, app, policy, route};

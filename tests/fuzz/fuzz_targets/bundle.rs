@@ -6,6 +6,7 @@
 mod unpacking;
 
 use gateway_fuzz::{archive_stream, with_bounded_buffers, with_tar_checksums};
+
 use unpacking::UnpackError;
 
 libfuzzer_sys::fuzz_target!(|input: &[u8]| {

@@ -3,7 +3,7 @@
 
 #![no_main]
 
-#[path = "../../../agent/src/xds/grpc.rs"]
+#[path = "../../../agent/xds/src/grpc.rs"]
 mod grpc;
 
 use std::convert::Infallible;

@@ -2,15 +2,16 @@
 
 #![no_main]
 
-#[path = "../../../agent/src/externals/archive.rs"]
+#[path = "../../../agent/controller/src/externals/archive.rs"]
 mod archive;
 
 use std::io::Write as _;
 
-use archive::ArchiveMember;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use gateway_fuzz::{archive_stream, with_bounded_buffers, with_tar_checksums};
+
+use archive::ArchiveMember;
 
 const LIMIT: u64 = 16 << 10;
 

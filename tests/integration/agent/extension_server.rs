@@ -1,11 +1,11 @@
 //! Calls to extension servers: caching, reports, and each kind of connection.
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::agent::{Agent, explain};
 use gateway_tests::certificates::{CertAndKey, TestCa, secret};
 use gateway_tests::extension_server::{ExtensionServer, ServerMode};
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_tests::wait;
-use kubectl_gateway::exit::Exit;
 use serde_json::Value;
 
 use crate::plugin::run_plugin;

@@ -203,7 +203,7 @@ async fn nacked_tcp_route_is_quarantined() {
     agent.write("odd.yaml", &[&tcp("odd", "infra")]);
     let refused = "parents: [{conditions: [{type: Accepted, status: 'False', reason: UnsupportedValue}, {}]}]";
     agent.expect_status("TCPRoute", "infra/odd", refused).await;
-    let settled = |ledger: &gateway_agent::xds::ledger::Ledger| {
+    let settled = |ledger: &gateway_agent_xds::ledger::Ledger| {
         let rejected: Vec<_> = ledger.read().into_iter().flat_map(|node| node.types).collect();
         rejected.into_iter().all(|(_, delivery)| delivery.rejected.is_none())
     };

@@ -1,8 +1,8 @@
 //! `kubectl gateway version` queries the selected agent.
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::agent::Agent;
 use gateway_tests::manifests::GATEWAY;
-use kubectl_gateway::exit::Exit;
 
 use crate::plugin::run_plugin;
 

@@ -4,7 +4,7 @@ use std::io::empty;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 use proptest::prelude::{Just, ProptestConfig, Strategy, proptest};
 use serde_json::{Value, json};
 

@@ -3,7 +3,7 @@
 use std::io::{Read, Write as _};
 use std::process::Command;
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::{PluginOutput, assert_bad_input, translate, valid_manifests};
 use crate::plugin::run_plugin;

@@ -4,8 +4,8 @@
 mod hostile_text;
 mod limits;
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
-use kubectl_gateway::exit::Exit;
 
 use crate::plugin::run_plugin;
 

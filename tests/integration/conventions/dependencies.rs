@@ -53,7 +53,7 @@ fn no_crate_depends_on_a_later_layer_or_on_io() {
         ("gateway-trace", 1, &["tokio", "tonic"]),
         ("gateway-inspect", 1, &["tokio", "tonic"]),
         ("gateway-preview", 1, &["tokio", "tonic"]),
-        ("gateway-explain", 1, &["tokio", "tonic"]),
+        ("gateway-envoy-process", u8::MAX, &["tokio", "tonic"]),
         ("gateway-offline", 1, &["tokio", "tonic"]),
         ("gateway-convert", 1, &["tokio", "tonic"]),
         // Only the plugin uses them.
@@ -75,11 +75,25 @@ fn no_crate_depends_on_a_later_layer_or_on_io() {
             u8::MAX,
             &["gateway-agent", "kubectl-gateway", "gateway-convert"],
         ),
-        ("kubectl-gateway", u8::MAX, &["gateway-agent"]),
+        ("kubectl-gateway", u8::MAX, &["gateway-agent", "gateway-agent-support"]),
+        ("gateway-tree", 1, &["kube", "tokio", "tonic"]),
+        // Serving never depends on diagnosis. Every crate that explains depends on `gateway-findings`.
+        ("gateway-agent-support", u8::MAX, &["gateway-findings"]),
+        ("gateway-agent-provider", u8::MAX, &["gateway-findings"]),
+        ("gateway-agent-xds", u8::MAX, &["gateway-findings"]),
+        ("gateway-agent-controller", u8::MAX, &["gateway-findings"]),
+        ("gateway-agent-infra", u8::MAX, &["gateway-findings"]),
     ];
     for (package, depth, forbidden) in rules {
         let names = dependencies(package, *depth);
         let found: Vec<_> = names.iter().filter(|name| forbidden.contains(&name.as_str())).collect();
         assert!(names.len() > 1 && found.is_empty(), "{package} depends on {found:?}");
     }
+}
+
+#[test]
+fn no_package_of_the_workspace_depends_on_the_facade() {
+    let lock = std::fs::read_to_string(root().join("Cargo.lock")).expect("the lock file is text");
+    let mentions: Vec<&str> = lock.lines().filter(|line| line.contains("gateway-shared")).collect();
+    assert_eq!(mentions, [r#"name = "gateway-shared""#]);
 }

@@ -8,7 +8,13 @@ use gateway_infra::bootstrap::{StatsMatcher, lean};
 use crate::conventions::{code_lines, is_identifier, root, sources};
 
 /// The folders with code that queries or parses statistics.
-const READERS: [&str; 4] = ["agent/src", "plugin/src", "shared/evidence/src", "shared/inspect/src"];
+const READERS: [&str; 5] = [
+    "agent",
+    "plugin",
+    "shared/envoy-process/src",
+    "shared/evidence/src",
+    "shared/inspect/src",
+];
 
 /// How the names of statistics begin in that code, each with what precedes it in a full name.
 const BEGINNINGS: [(&str, &str); 11] = [

@@ -30,33 +30,37 @@ const IMPURE: &[&str] = &[
 const BANNED_NAMES: &[&str] = &["utils", "util", "helpers", "helper", "common", "misc"];
 
 /// The folders that hold all Rust sources.
-const SOURCE_FOLDERS: [&str; 5] = ["shared", "probe", "agent", "plugin", "tests"];
+const SOURCE_FOLDERS: [&str; 4] = ["shared", "agent", "plugin", "tests"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// The source folders of the pure crates.
-fn pure_folders() -> Vec<String> {
-    let mut folders = Vec::new();
-    for entry in fs::read_dir(root().join("shared")).expect("shared can be listed") {
-        let name = entry.expect("shared can be listed").file_name();
-        let folder = format!("shared/{}/src", name.display());
+/// The source folders of the crate in the folder `top`, and of those below it.
+fn crate_folders(top: &str) -> Vec<String> {
+    let mut folders = vec![format!("{top}/src")];
+    for entry in fs::read_dir(root().join(top)).expect("a folder can be listed") {
+        let name = entry.expect("a folder can be listed").file_name();
+        let folder = format!("{top}/{}/src", name.display());
         if root().join(&folder).is_dir() {
             folders.push(folder);
         }
     }
     assert!(
-        folders.len() > 5,
-        "no crates under shared: the test looks in the wrong place"
+        folders.len() > 2,
+        "no crates under {top}: the test looks in the wrong place"
     );
     folders
 }
 
+/// The source folders of the pure crates.
+fn pure_folders() -> Vec<String> {
+    crate_folders("shared")
+}
+
 /// The source folders of everything that ships.
 fn product_folders() -> Vec<String> {
-    let with_io = ["probe/src", "agent/src", "plugin/src"].map(str::to_owned);
-    [pure_folders(), with_io.to_vec()].concat()
+    ["shared", "agent", "plugin"].map(crate_folders).concat()
 }
 
 /// The path and the text of each Rust file below `folder`.

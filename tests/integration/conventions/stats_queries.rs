@@ -4,10 +4,10 @@
 use crate::conventions::{code_lines, product_folders, root, sources};
 
 /// The file that builds the paths.
-const PATHS_FILE: &str = "shared/evidence/src/admin/stats.rs";
+const PATHS_FILE: &str = "shared/envoy-process/src/stats.rs";
 
 /// The folders of the code that can send a request to an Envoy, or that names the paths for it.
-const QUERYING_FOLDERS: [&str; 3] = ["agent/src", "plugin/src", "shared/evidence/src"];
+const QUERYING_FOLDERS: [&str; 4] = ["agent/", "plugin/", "shared/envoy-process/src", "shared/evidence/src"];
 
 /// Whether `line` has the path of Envoy's statistics, in any format.
 fn has_stats_path(line: &str) -> bool {
@@ -20,7 +20,7 @@ fn has_stats_path(line: &str) -> bool {
 fn paths_for_envoy_statistics_are_built_only_in_the_file_that_filters_them() {
     let mut found = Vec::new();
     for folder in product_folders() {
-        let can_query = QUERYING_FOLDERS.contains(&folder.as_str());
+        let can_query = QUERYING_FOLDERS.iter().any(|start| folder.starts_with(start));
         for (path, text) in sources(&folder) {
             // The other crates may name the endpoint that they configure for the user's Prometheus.
             let is_query = |line: &str| has_stats_path(line) && (can_query || !line.contains("/stats/prometheus"));

@@ -1,8 +1,8 @@
 //! The ExternalAuth filter: its references, and the plugin's reports.
 
 use gateway_pipeline_tests::checkout::route_policy;
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::manifests::{GATEWAY, file, filter_ref, http_route, route_filter, service};
-use kubectl_gateway::exit::Exit;
 
 use crate::features::offline::{plugin_output, translated};
 

@@ -1,11 +1,11 @@
 //! Manifests from files: validation as in a cluster, the time for certificate expiry, and an EnvoyGateway among them.
 
 use gateway_pipeline_tests::policies::OIDC_SECRETS;
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::agent::Agent;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_xds::table::ResourceType::{Cluster, Endpoints};
-use kubectl_gateway::exit::Exit;
 use serde_json::Value;
 
 use crate::agent::oidc_issuer::route_with_oidc;

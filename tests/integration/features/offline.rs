@@ -3,7 +3,7 @@
 #![expect(clippy::panic, reason = "unexpected output fails the test")]
 
 pub(crate) use gateway_pipeline_tests::translated::TranslatedManifests;
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use crate::plugin::run_plugin;
 

@@ -7,9 +7,9 @@
 )]
 
 use gateway_api::envoy_gateway::defaults::ENVOY_PROXY_IMAGE;
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_tests::policies::OIDC_SECRETS;
-use kubectl_gateway::exit::Exit;
 use serde_json::{Value, json};
 
 use crate::features::offline::{TranslatedManifests, plugin_output, translated};

@@ -1,8 +1,8 @@
 //! What the commands report about unknown fields.
 
 use gateway_pipeline_tests::samples::unknown_fields::{FILTERS, TO_CART, home, objects, stored};
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::manifests::{GATEWAY, http_route};
-use kubectl_gateway::exit::Exit;
 
 use crate::features::offline::{plugin_output, translated};
 

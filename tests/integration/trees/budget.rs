@@ -1,6 +1,6 @@
 //! A small tree that asks for much is refused with the name of the limit.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::flux::kustomization;
 use super::{GATEWAY, ROUTE, Repository};

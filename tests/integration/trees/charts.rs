@@ -1,6 +1,6 @@
 //! Helm charts, local and remote.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::argo::{application, infra};
 use super::{ROUTE, Repository, SERVICE, joined, without_namespace};

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::charts::{release, write_chart};
 use super::{CLASS, GATEWAY, ROUTE, Repository, SERVICE, joined, wrong_port};

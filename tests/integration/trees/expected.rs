@@ -1,6 +1,6 @@
 //! Objects that aren't in the files, but that something in them will create.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::{CLASS, GATEWAY, ROUTE, Repository, SERVICE, joined};
 

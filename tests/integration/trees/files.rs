@@ -1,6 +1,6 @@
 //! Which files of a directory count.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::{ROUTE, Repository, SERVICE, joined, wrong_port};
 

@@ -1,6 +1,6 @@
 //! `--fix=apply` on a tree.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::{CLASS, GATEWAY, Output, ROUTE, Repository, SERVICE, joined, without_namespace, wrong_port};
 

@@ -1,6 +1,6 @@
 //! Kustomizations, and what they may not make the plugin do.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::{CLASS, GATEWAY, ROUTE, Repository, SERVICE, joined, without_namespace, wrong_port};
 

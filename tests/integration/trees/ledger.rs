@@ -1,6 +1,6 @@
 //! Every file with a Route or a policy is checked, or is listed with the reason.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::{CLASS, GATEWAY, ROUTE, Repository, SERVICE, joined};
 

@@ -21,7 +21,7 @@ mod uncertain;
 
 use std::path::PathBuf;
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use crate::plugin::run_plugin_utf8;
 

@@ -1,6 +1,6 @@
 //! The Gateways and Routes of other controllers, which are checked by the rules of Gateway API alone.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::{CLASS, GATEWAY, ROUTE, Repository, SERVICE, joined, wrong_port};
 

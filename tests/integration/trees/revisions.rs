@@ -1,6 +1,6 @@
 //! `diff` between two revisions of a tree.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::{ROUTE, Repository, SERVICE, wrong_port};
 

@@ -6,7 +6,7 @@
     reason = "unexpected output fails the test"
 )]
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 use serde_json::Value;
 
 use super::{CLASS, GATEWAY, ROUTE, Repository, SERVICE, joined};

@@ -1,6 +1,6 @@
 //! A finding that rests on a partial result or an assumption is no error, and hides no other finding.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::charts::{release, write_chart};
 use super::{CLASS, GATEWAY, ROUTE, Repository, SERVICE, joined, without_namespace, wrong_port};

@@ -14,9 +14,8 @@ use gateway_ir::build_report::XdsBuildReport;
 use gateway_pipeline::{self as pipeline, Cache};
 use gateway_pipeline_tests::certificates::TestCa;
 use gateway_pipeline_tests::policies::{CLIENT_TRAFFIC_SPECS, referenced_objects};
-use gateway_resources::crds;
 use gateway_resources::externals::Externals;
-use gateway_resources::{Resources, decode};
+use gateway_resources::{Resources, crds, decode};
 use gateway_translate::status::object::object_statuses;
 use serde_json::Value;
 

@@ -6,6 +6,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow, ensure};
+use gateway_plugin_input::exit::Exit;
 use gateway_proto::v1::agent_client::AgentClient;
 use gateway_proto::v1::inspect_client::InspectClient;
 use gateway_proto::v1::{
@@ -17,7 +18,6 @@ use gateway_tests::benchmark::{BASE_OBJECTS, endpoint_slice, median, millis, rou
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::{envoy, ports, wait};
 use gateway_trace::request::Request;
-use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 
 /// The number of routes.

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
-use gateway_agent::xds::service::XdsOptions;
+use gateway_agent_xds::service::XdsOptions;
 use gateway_infra::bootstrap::BootstrapOptions;
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::agent::Agent;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::benchmark::{median, millis};
@@ -19,7 +20,6 @@ use gateway_tests::xds_server::TestXdsServer;
 use gateway_tests::{ports, wait};
 use gateway_xds::message::json::{from_json, to_json};
 use gateway_xds::table::{ResourceType, XdsResources};
-use kubectl_gateway::exit::Exit;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use anyhow::Context as _;
 use clap::Parser;
-use gateway_agent::infra::host::envoy_binary;
+use gateway_agent_infra::host::envoy_binary;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_pipeline::{self as pipeline, PipelineOutput};
 use gateway_tests::cases::{self, mutants};

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, Resource};
-use gateway_agent::xds::protocol::references::mentioned;
+use gateway_agent_xds::protocol::references::mentioned;
 use gateway_tests::agent::channel;
 use gateway_xds::table::ResourceType;
 use http_body_util::{BodyExt as _, StreamBody};

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail, ensure};
 use gateway_findings::fix::Action;
 use gateway_findings::report::Report;
+use gateway_plugin_input::exit::Exit;
 use gateway_reports::status::ObjectState;
 use gateway_tests::ports;
 use gateway_tests::traffic::client::{AttemptResult, Client, Protocol, summary};
 use gateway_tests::traffic::server::{Behavior, Server};
 use gateway_tests::wait::{self, WAIT_TIMEOUT};
-use kubectl_gateway::exit::Exit;
 
 use crate::commands::{Commands, VERDICT_LIMIT, findings, name, state};
 use crate::{block_on, manifests};

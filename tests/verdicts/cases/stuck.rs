@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use gateway_agent::infra::host::launch::InstanceDir;
+use gateway_agent_infra::host::launch::InstanceDir;
+use gateway_plugin_input::exit::Exit;
 use gateway_reports::status::ObjectState::{Broken, Serving, Warning};
 use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::Http1;
 use gateway_tests::traffic::server::Reply::{Slow, Status, Success};
 use gateway_tests::traffic::server::{Behavior, Server};
 use gateway_tests::wait::{self, WAIT_TIMEOUT};
-use kubectl_gateway::exit::Exit;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::task::JoinSet;
 

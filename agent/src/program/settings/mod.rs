@@ -25,14 +25,15 @@ use self::logging::{log_format, log_level};
 pub use self::providers::HostSettings;
 use self::providers::{StandaloneProviders, runs_in_cluster, standalone_providers};
 use crate::cluster::ClusterSettings;
-use crate::extension_servers::settings::ServerSettings;
-use crate::externals::start::ExternalsSettings;
-use crate::infra::remote::settings::RemoteSettings;
 use crate::program::args::{Args, LogFormat};
-use crate::program::checks::{self, positive};
-use crate::program::sockets;
-use crate::rate_limit::RateLimitSettings;
-use crate::telemetry::settings::TelemetrySettings;
+use crate::program::checks;
+use gateway_agent_controller::externals::start::ExternalsSettings;
+use gateway_agent_controller::rate_limit::RateLimitSettings;
+use gateway_agent_support::grpc_client::remote_provider::RemoteSettings;
+use gateway_agent_support::grpc_client::settings::ServerSettings;
+use gateway_agent_support::program::durations::positive;
+use gateway_agent_support::program::sockets;
+use gateway_agent_support::telemetry::settings::TelemetrySettings;
 
 /// The port of the xDS server, as in Envoy Gateway's Service.
 const XDS_PORT: u16 = 18000;
@@ -196,7 +197,7 @@ impl Settings {
     /// When the file can't be read or asks for what this agent can't do.
     pub fn read(args: &Args, environment: &ProcessEnvironment) -> anyhow::Result<Self> {
         let name = args.config.display().to_string();
-        let text = super::input_file::read(&args.config)
+        let text = gateway_agent_support::program::input_file::read(&args.config)
             .and_then(|bytes| String::from_utf8(bytes).map_err(std::io::Error::other))
             .with_context(|| format!("can't read the configuration file {name}"))?;
         let decoded = decode::config(&name, &text).map_err(|findings| {

@@ -1,10 +1,11 @@
 //! The arguments of `snapshot`.
 
 use clap::Args;
+use gateway_plugin_input::flags::{FileFlags, KustomizeFlags};
 
 use crate::args::output::Format;
 use crate::args::selection::ScopeFlags;
-use crate::args::source::{AgentFlags, FileFlags, KustomizeFlags};
+use crate::args::source::AgentFlags;
 
 /// The arguments of `snapshot`.
 #[derive(Debug, Args)]

@@ -1,9 +1,10 @@
 //! The arguments of `graph`.
 
 use clap::{Args, ValueEnum};
+use gateway_plugin_input::flags::{FileFlags, TreeFlags};
 
 use crate::args::selection::ScopeFlags;
-use crate::args::source::{AgentFlags, FileFlags, TreeFlags};
+use crate::args::source::AgentFlags;
 
 /// The arguments of `graph`.
 #[derive(Debug, Args)]

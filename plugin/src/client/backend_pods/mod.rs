@@ -10,6 +10,7 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue::{NO_READY_ENDPOINTS, POLICY_UNFIT, SERVICE_BYPASSED, SERVICE_UNAVAILABLE};
 use gateway_findings::report::{Fact, Finding, Report};
+use gateway_plugin_input::exit::Failure;
 use gateway_trace::report::Trace;
 use serde_json::Value;
 
@@ -17,7 +18,6 @@ use self::service::{Diagnosis, ServicePort};
 use crate::args::connection::ConnectionFlags;
 use crate::cluster::{self, Cluster};
 use crate::cluster_objects::concurrently;
-use crate::exit::Failure;
 use crate::installation::live;
 
 /// The field that a finding is about: the kind and key of its object, and the path.

@@ -9,6 +9,7 @@ use gateway_findings::fix::Fix;
 use gateway_findings::report::{Fact, ReportedObject};
 use gateway_findings::shell::ShellCommand;
 use gateway_findings::words::list;
+use gateway_plugin_input::exit::{Exit, Failure};
 use k8s_openapi::api::core::v1::{self as core, ContainerPort, Pod, Service, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::api::{ApiResource, GroupVersionKind, ListParams};
@@ -16,7 +17,6 @@ use serde_json::Value;
 
 use super::pod::{self, PodProblem};
 use crate::cluster::Cluster;
-use crate::exit::{Exit, Failure};
 use crate::installation::live;
 use crate::tunnel::is_ready;
 

@@ -1,15 +1,16 @@
 //! How far cert-manager is with a Secret: its Certificate, the latest CertificateRequest, and ACME's Order and Challenges.
 
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_documents::pointer::string_at;
 use gateway_findings::fix::Fix;
 use gateway_findings::report::Fact;
 use gateway_findings::shell::ShellCommand;
+use gateway_plugin_input::exit::Failure;
 use kube::ResourceExt as _;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams};
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::exit::Failure;
 
 const GROUP: &str = "cert-manager.io";
 const ACME_GROUP: &str = "acme.cert-manager.io";
@@ -218,9 +219,4 @@ fn describe(condition: &Value) -> String {
         string_at(condition, "/reason"),
         string_at(condition, "/message")
     )
-}
-
-/// The string at `pointer` in `value`, or `""`.
-fn string_at<'v>(value: &'v Value, pointer: &str) -> &'v str {
-    value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }

@@ -13,6 +13,7 @@ use gateway_findings::catalogue::{CERTIFICATE_EXPIRES, CERTIFICATE_INVALID, NO_S
 use gateway_findings::fix::Action;
 use gateway_findings::report::{Fact, Finding, Report};
 use gateway_findings::shell::ShellCommand;
+use gateway_plugin_input::exit::Failure;
 use gateway_trace::report::Trace;
 use serde_json::Value;
 
@@ -21,7 +22,6 @@ use self::similar_secrets::SimilarSecrets;
 use crate::args::connection::ConnectionFlags;
 use crate::cluster::{self, Cluster};
 use crate::cluster_objects::concurrently;
-use crate::exit::Failure;
 use crate::installation::live;
 
 /// How a finding names a Secret.

@@ -3,9 +3,9 @@
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::names::{AUTHORITY_CONFIG_MAP, CONTROL_PLANE};
+use gateway_plugin_input::exit::{Exit, Failure};
 
 use crate::cluster::Cluster;
-use crate::exit::{Exit, Failure};
 use crate::installation::live::object;
 use crate::installation::objects::has_api_port;
 

@@ -32,6 +32,7 @@ use gateway_offline::cluster::preview::preview;
 use gateway_offline::cluster::trace::with_uncertainty;
 use gateway_offline::other_controllers;
 use gateway_pipeline::PipelineOutput;
+use gateway_plugin_input::exit::{Exit, Failure};
 use gateway_preview::report::Preview;
 use gateway_proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
@@ -54,7 +55,6 @@ use super::queries::{Queries, manifest};
 use crate::args::source::AgentFlags;
 use crate::cluster::{self, Cluster};
 use crate::cluster_objects::{ReadScope, concurrently};
-use crate::exit::{Exit, Failure};
 use crate::installation::differences::{self, Differences};
 use crate::offline;
 

@@ -9,15 +9,16 @@ use gateway_api::names::{
     FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, label_value,
 };
 use gateway_api::status::live::unapplied_change;
+use gateway_envoy_process::responses::{is_empty_dump, stat_value};
+use gateway_envoy_process::stats::gauge_path;
 use gateway_evidence::admin::clusters::ClusterStatuses;
 use gateway_evidence::admin::config_dump::{ALL_ROUTES, ConfigDump, LISTENERS, WARMING_CLUSTERS, admin_facts};
-use gateway_evidence::admin::responses::{is_empty_dump, stat_value};
-use gateway_evidence::admin::stats::gauge_path;
 use gateway_evidence::live::{AdminFacts, DetachedProxy, InfraFacts, MaybeKnown, ProxyFacts};
 use gateway_evidence::requests::RuleId;
 use gateway_infra::rollout::pod_failure;
 use gateway_offline::cluster::translation::key_of;
 use gateway_reports::direct::presence::with_our_resource_names;
+use gateway_tls_client::ByteStream;
 use gateway_translate::fleets::fleet::Fleet;
 use gateway_xds::table::{ResourceType, XdsResources};
 use http_body_util::{BodyExt as _, Empty, Limited};
@@ -28,13 +29,14 @@ use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
+use kube::client::UpgradeConnectionError;
 use serde_json::Value;
 
 use super::service::read_service;
 use super::translated_cluster::TranslatedCluster;
 use crate::cluster::{Cluster, error_chain};
 use crate::installation::live::list_typed;
-use crate::tunnel::{Bidirectional, is_ready};
+use crate::tunnel::is_ready;
 
 /// The port of Envoy's admin interface in its pod, as the default bootstrap says.
 const ADMIN_PORT: u16 = 19000;
@@ -288,17 +290,16 @@ async fn query_by_port_forward(
 
 /// The message for a port-forward to `pod` that couldn't be opened.
 fn port_forward_error(pod: &ObjectKey, error: &kube::Error) -> String {
-    let why = error_chain(error);
-    if why.contains("403 Forbidden") {
+    if let kube::Error::UpgradeConnection(UpgradeConnectionError::ProtocolSwitch(StatusCode::FORBIDDEN)) = error {
         format!("you may not use pods/portforward in namespace {}", pod.namespace)
     } else {
-        format!("can't port-forward to pod {pod}: {why}")
+        format!("can't port-forward to pod {pod}: {}", error_chain(error))
     }
 }
 
 /// Queries the Envoy at the other end of `stream`.
 async fn query_admin(
-    stream: Box<dyn Bidirectional>,
+    stream: Box<dyn ByteStream>,
     table: &XdsResources,
     wire: &XdsResources,
     has_agent: bool,
@@ -419,9 +420,14 @@ mod tests {
             }
             methods
         });
-        let (facts, detached) = query_admin(Box::new(ours), &XdsResources::default(), false)
-            .await
-            .unwrap();
+        let (facts, detached) = query_admin(
+            Box::new(ours),
+            &XdsResources::default(),
+            &XdsResources::default(),
+            false,
+        )
+        .await
+        .unwrap();
         assert_eq!(detached.unwrap().why, "the proxy isn't connected to a control plane");
         assert_eq!(methods.await.unwrap(), ["GET"; 6]);
         assert_eq!(facts.active_listeners, ["infra/edge/web"]);

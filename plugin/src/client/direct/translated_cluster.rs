@@ -6,6 +6,7 @@ use gateway_install::CONFIG_MAP;
 use gateway_offline::cluster::translation::translate_cluster;
 use gateway_offline::other_controllers::{self, OtherControllers};
 use gateway_pipeline::PipelineOutput;
+use gateway_plugin_input::decoding::Configuration;
 use gateway_reports::direct::reading::UnlistedKind;
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::sources::Sources;
@@ -13,7 +14,7 @@ use serde_json::Value;
 
 use crate::cluster::Cluster;
 use crate::cluster_objects::{self, ClusterObjects, ReadScope};
-use crate::offline::{self, Configuration};
+use crate::offline;
 
 /// A cluster as the user may read it.
 pub(super) struct TranslatedCluster {

@@ -6,9 +6,10 @@ use std::net::IpAddr;
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::label_selector::LabelSelector;
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
+use gateway_api::names::SUPPRESS;
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::ReportedObject;
-use gateway_findings::suppression::{SUPPRESS, lists};
+use gateway_findings::suppression::lists;
 use serde::Deserialize;
 
 /// A Gateway, a ListenerSet or a Route.

@@ -6,6 +6,7 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::names::FLEET_COMPONENT;
 use gateway_findings::query::ExplainKind;
+use gateway_plugin_input::exit::{Exit, Failure};
 use kube::api::{ApiResource, GroupVersionKind, ListParams};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
@@ -16,7 +17,6 @@ use super::objects::{
 use super::rules::rules_for;
 use crate::cluster::Cluster;
 use crate::cluster_objects::concurrently;
-use crate::exit::{Exit, Failure};
 use crate::installation::live;
 
 /// Up to this many objects or namespaces are read one by one. For more, one list is cheaper.

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use clap::{Arg, ArgAction, Command};
 use gateway_findings::query::ExplainKind;
+use gateway_plugin_input::exit::Failure;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::{ApiResource, ListParams};
 
 use crate::args::connection::ConnectionFlags;
 use crate::cluster::{self, Cluster};
-use crate::exit::Failure;
 
 /// The directive that tells kubectl to offer no file names.
 const NO_FILES: &str = ":4";

@@ -5,11 +5,11 @@ mod choices;
 use std::path::{Path, PathBuf};
 
 use clap::CommandFactory as _;
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 
 use self::choices::{Completions, completions};
 use crate::args::Cli;
 use crate::args::completion::{Complete, Completion, Shell};
-use crate::exit::{CommandResult, Exit, Failure};
 use crate::render::escape;
 use crate::render::printer::Printer;
 

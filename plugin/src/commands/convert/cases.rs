@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use gateway_convert::proof::Expectation;
 use gateway_convert::proof::outcome::Outcome;
 use gateway_convert::proof::requests::Probe;
+use gateway_plugin_input::exit::{Exit, Failure};
 use serde_json::{Value, json};
 
-use crate::exit::{Exit, Failure};
 use crate::render::yaml::from_json;
 
 /// The text of the file.

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_convert::input::{Input, is_controller_config};
+use gateway_plugin_input::exit::{Exit, Failure};
+use gateway_tree::ingresses::ConversionInput;
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment};
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret, Service};
 use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
@@ -13,9 +15,7 @@ use super::names::is_dns_name;
 use crate::args::convert::Convert;
 use crate::cluster::{Cluster, block_on};
 use crate::cluster_objects;
-use crate::exit::{Exit, Failure};
 use crate::render::printer::Printer;
-use crate::tree::ingresses::ConversionInput;
 
 /// How many objects of a list are in memory at one time.
 const PAGE_SIZE: u32 = 250;

@@ -12,11 +12,10 @@ use gateway_convert::proof::Proof;
 use gateway_convert::proof::outcome::{KnownDifference, Outcome, ServerName, TestRequest};
 use gateway_convert::proof::requests::Probe;
 use gateway_findings::report::API_VERSION;
-use http_body_util::Empty;
-use hyper::body::Bytes;
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_tls_client::{ByteStream, Trust, client};
+use http_body_util::Full;
 use hyper::header::{HOST, HeaderValue, LOCATION, USER_AGENT};
-use hyper_util::rt::TokioIo;
-use kube::client::ConfigExt as _;
 use serde::Serialize;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -25,9 +24,7 @@ use tokio_rustls::rustls::{self, pki_types};
 use crate::args::convert::{Convert, GatewayAddress};
 use crate::args::output::DocumentFormat;
 use crate::cluster::{block_on, error_chain};
-use crate::exit::{CommandResult, Exit, Failure};
 use crate::render::printer::Printer;
-use crate::tunnel::Bidirectional;
 
 /// How many requests a gateway gets at the same time.
 const CONCURRENCY: usize = 4;
@@ -360,12 +357,7 @@ fn describe(reply: Reply) -> String {
 
 /// A client that accepts any certificate. It sends nothing secret, and the two certificates are compared instead.
 fn connector() -> Result<TlsConnector, Failure> {
-    let mut config = kube::Config::new(hyper::Uri::default());
-    config.accept_invalid_certs = true;
-    config.root_cert = Some(Vec::new());
-    let config = config
-        .rustls_client_config()
-        .map_err(|error| Failure::new(Exit::Undetermined, error_chain(&error)))?;
+    let config = client(Trust::AnyCertificate, None, &[]).map_err(|why| Failure::new(Exit::Undetermined, why))?;
     Ok(Arc::new(config).into())
 }
 
@@ -415,12 +407,7 @@ async fn send(address: &GatewayAddress, request: &TestRequest, tls: &TlsConnecto
 }
 
 /// Sends `request` over `stream`, whose server presented `certificate`.
-async fn exchange(stream: Box<dyn Bidirectional>, request: &TestRequest, certificate: Option<Vec<u8>>) -> Reply {
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream))
-        .await
-        .map_err(|error| NoResponse::of_exchange(&error))?;
-    tokio::spawn(connection);
-
+async fn exchange(stream: Box<dyn ByteStream>, request: &TestRequest, certificate: Option<Vec<u8>>) -> Reply {
     let mut message = hyper::Request::get(&request.target)
         .header(HOST, &request.host)
         .header(USER_AGENT, "kubectl-gateway");
@@ -428,10 +415,9 @@ async fn exchange(stream: Box<dyn Bidirectional>, request: &TestRequest, certifi
         message = message.header(name, value);
     }
     let message = message
-        .body(Empty::<Bytes>::new())
+        .body(Full::default())
         .map_err(|error| NoResponse::failed(&error))?;
-    let response = sender
-        .send_request(message)
+    let (response, _connection) = gateway_probe::http::send(stream, message, false)
         .await
         .map_err(|error| NoResponse::of_exchange(&error))?;
 

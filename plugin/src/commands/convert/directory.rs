@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_convert::manifests::objects::Manifest;
 use gateway_findings::words::count;
+use gateway_plugin_input::exit::{Exit, Failure};
+use gateway_plugin_input::input::{self, DirectoryEntry, ReadError};
 use serde_json::{Value, json};
 
 use super::names::{is_dns_label, is_label_value};
-use crate::exit::{Exit, Failure};
-use crate::input::{self, DirectoryEntry, ReadError};
 use crate::render::convert::manifests::manifests;
 use crate::render::yaml::from_json;
 

@@ -15,19 +15,21 @@ use gateway_convert::options::Options;
 use gateway_convert::proof::stand_ins::StandInCertificate;
 use gateway_convert::proof::{Proof, prove_with_progress};
 use gateway_convert::report::ConversionReport;
+use gateway_plugin_input::decoding::Configuration;
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::flags::FileFlags;
+use gateway_plugin_input::input::Reader;
+use gateway_tree::TreeRequest;
+use gateway_tree::ingresses::{self, ConversionInput};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::args::convert::Convert;
 use crate::args::output::DocumentFormat;
-use crate::args::source::FileFlags;
-use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::Reader;
-use crate::offline::{self, Configuration};
+use crate::offline;
 use crate::render::convert::manifests::manifests;
 use crate::render::convert::summary::summary;
 use crate::render::printer::Printer;
-use crate::tree::TreeRequest;
-use crate::tree::ingresses::{self, ConversionInput};
+use crate::repository::renderer;
 
 /// Converts files or the cluster's Ingresses.
 ///
@@ -168,6 +170,7 @@ fn read_input(
         root: None,
         work_tree: None,
         edited: &BTreeMap::new(),
+        renderer: renderer::render,
     };
     ingresses::read(request, args.connection.cluster.as_deref(), reader)
 }

@@ -7,6 +7,7 @@ use gateway_findings::fix::{Action, Fix};
 use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 use gateway_ir::merge;
+use gateway_plugin_input::input::SourceFile;
 use gateway_preview::report::{FindingState, Preview, PreviewFinding};
 use gateway_resources::decode;
 use serde_json::Value;
@@ -16,7 +17,6 @@ use crate::args::connection::ConnectionFlags;
 use crate::client::QueryClient;
 use crate::fix_check::{FixRefusal, PlannedFix};
 use crate::fix_review::review;
-use crate::input::SourceFile;
 
 /// A fix that may be applied.
 #[derive(Default)]

@@ -4,20 +4,20 @@ pub(super) mod live;
 mod objects;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_documents::pointer::string_at;
 use gateway_findings::fix::{Action, Fix, Patch};
 use gateway_findings::report::{Report, ReportedObject, Verdict};
 use gateway_findings::words::list;
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::input::SourceFile;
 use gateway_yaml_edit as edit;
 
 use self::live::LiveCheck;
-use self::objects::string_at;
 use crate::args::connection::ConnectionFlags;
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::source::AgentFlags;
 use crate::client::QueryClient;
-use crate::exit::{CommandResult, Exit, Failure};
 use crate::fix_check::{CheckResult, FixRefusal, PlannedFix, print_reachable};
-use crate::input::SourceFile;
 use crate::installation::prompt;
 use crate::render::printer::Printer;
 

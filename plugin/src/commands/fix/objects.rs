@@ -1,13 +1,14 @@
 //! Reads and writes the object of a fix through the API server.
 
+use gateway_documents::pointer::string_at;
 use gateway_findings::fix::{Action, Patch};
+use gateway_plugin_input::exit::{Exit, Failure};
 use kube::Api;
 use kube::api::{DynamicObject, GroupVersionKind, Patch as KubePatch, PatchParams, PostParams};
 use serde_json::{Value, json};
 
 use crate::args::connection::ConnectionFlags;
 use crate::cluster::{self, Cluster};
-use crate::exit::{Exit, Failure};
 
 /// The object that `patch` changes, as it is now.
 pub(super) fn read(connection: &ConnectionFlags, patch: &Patch) -> Result<Value, Failure> {
@@ -73,11 +74,6 @@ async fn create_object(cluster: &Cluster, manifest: &Value) -> Result<(), Failur
         .request(&what, api.create(&PostParams::default(), &object))
         .await?;
     Ok(())
-}
-
-/// The string at the JSON `pointer` in `manifest`. Empty if there is none.
-pub(super) fn string_at<'m>(manifest: &'m Value, pointer: &str) -> &'m str {
-    manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
 /// Discovers the API for the objects of `kind` in `namespace`.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use gateway_inspect::resources::{ResourceList, ResourceState};
 use gateway_inspect::traffic::UnresponsiveProxy;
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use gateway_proto::v1::{BootstrapRequest, ResourcesRequest};
 use gateway_xds::table::ResourceType;
 use serde_json::Value;
@@ -12,7 +13,6 @@ use super::{query_gateway_or_proxy, require_visible_proxies};
 use crate::args::inspect::config::{Config, ConfigResourceType};
 use crate::args::output::{DocumentFormat, Format};
 use crate::client::QueryClient;
-use crate::exit::{CommandResult, Exit, Failure};
 use crate::render::inspect::resources::{differences, fields, table};
 use crate::render::printer::Printer;
 use crate::render::style::Style;

@@ -2,6 +2,8 @@
 
 use gateway_findings::escape;
 use gateway_inspect::representation::representation;
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::input::Reader;
 use gateway_proto::v1::RepresentationRequest;
 use gateway_redaction as redaction;
 use gateway_reports::facts::ExplainContext;
@@ -11,14 +13,12 @@ use super::selected_fleets;
 use crate::args::inspect::ir::Ir;
 use crate::args::output::Format;
 use crate::client::QueryClient;
-use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::Reader;
 use crate::offline;
 use crate::render::inspect::resources::fields;
 use crate::render::printer::Printer;
 use crate::render::style::Style;
 use crate::render::yaml;
-use crate::tree;
+use crate::repository::renderer;
 
 /// Prints the IR of one Gateway's fleet, or of all fleets.
 ///
@@ -55,7 +55,7 @@ pub fn run(args: &Ir, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Com
 
 /// The IR of the selected Gateways in the files, and the exit code for those files.
 fn translate_files(args: &Ir, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<(Value, Exit), Failure> {
-    let manifests = tree::manifests::read(&args.files, &args.build, reader)?;
+    let manifests = gateway_tree::manifests::read(&args.files, &args.build, renderer::render, reader)?;
     let offline = offline::translate(manifests, &args.files, reader, printer)?;
     let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
     let fleets = selected_fleets(&context, args.gateway.as_deref(), &args.scope)?;

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use gateway_inspect::levels::{LEVELS, LogLevelList};
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use gateway_proto::v1::LogLevelsRequest;
 
 use super::{query_gateway_or_proxy, require_visible_proxies};
@@ -10,7 +11,6 @@ use crate::args::inspect::log_level::LogLevel;
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::ScopeFlags;
 use crate::client::QueryClient;
-use crate::exit::{CommandResult, Exit, Failure};
 use crate::render::inspect::levels::table;
 use crate::render::printer::Printer;
 

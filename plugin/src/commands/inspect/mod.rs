@@ -10,6 +10,7 @@ pub mod stats;
 use std::sync::Arc;
 
 use gateway_inspect::resources::ResourceList;
+use gateway_plugin_input::exit::{Exit, Failure};
 use gateway_proto::v1::{ProxiesRequest, Target};
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::proxies::GatewaySelector;
@@ -17,7 +18,6 @@ use gateway_reports::proxies::GatewaySelector;
 use crate::args::selection::{ObjectArgument, ScopeFlags, targets};
 use crate::client::QueryClient;
 use crate::commands::proxies::hidden_proxies_error;
-use crate::exit::{Exit, Failure};
 
 /// The one object that `words` name, in `namespace`; `None` where there are no words.
 fn single_target(words: &[String], namespace: &str) -> Result<Option<Target>, Failure> {

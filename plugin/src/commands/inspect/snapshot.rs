@@ -2,6 +2,9 @@
 
 use gateway_inspect::resources::{ResourceItem, ResourceList, served};
 use gateway_pipeline::{Cache, run_for_proxies};
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::flags::{FileFlags, KustomizeFlags};
+use gateway_plugin_input::input::Reader;
 use gateway_proto::v1::ResourcesRequest;
 use gateway_reports::facts::ExplainContext;
 use gateway_xds::table::ResourceType;
@@ -10,14 +13,12 @@ use super::selected_fleets;
 use crate::args::inspect::snapshot::Snapshot;
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::ScopeFlags;
-use crate::args::source::{AgentFlags, FileFlags, KustomizeFlags};
+use crate::args::source::AgentFlags;
 use crate::client::QueryClient;
-use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::Reader;
 use crate::offline;
 use crate::render::inspect::resources::versions;
 use crate::render::printer::Printer;
-use crate::tree;
+use crate::repository::renderer;
 
 /// Lists the resources of one Gateway's proxies, or of all.
 ///
@@ -73,7 +74,7 @@ pub(in crate::commands) fn resources(
         return Ok((client.resources(request)?, Exit::Success));
     }
 
-    let manifests = tree::manifests::read(files, build, reader)?;
+    let manifests = gateway_tree::manifests::read(files, build, renderer::render, reader)?;
     let offline = offline::translate(manifests, files, reader, printer)?;
     let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
 

@@ -11,6 +11,7 @@ use gateway_inspect::access_log::{AccessLogReader, LogSelection, by_path};
 use gateway_inspect::timeline::RowKind;
 use gateway_inspect::traffic::{Sample, Traffic};
 use gateway_inspect::trends::{self, Trends};
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use gateway_proto::v1::{LogsRequest, Target};
 use gateway_reports::status::StatusRow;
 
@@ -22,7 +23,6 @@ use crate::args::source::AgentFlags;
 use crate::client::QueryClient;
 use crate::commands::status::{matching_rows, verdicts};
 use crate::commands::watch::watch;
-use crate::exit::{CommandResult, Exit, Failure};
 use crate::render::inspect::traffic::{path_table, table};
 use crate::render::printer::Printer;
 

@@ -1,5 +1,7 @@
 //! `check`: whether an installation is healthy, or whether an install or upgrade would succeed.
 
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::input::Reader;
 use gateway_proto::v1::{ProxiesRequest, StatusRequest, VersionResponse};
 use gateway_reports::proxies::ProxyList;
 
@@ -10,8 +12,6 @@ use crate::args::output::Format;
 use crate::args::source::AgentFlags;
 use crate::client::{AgentLocation, QueryClient};
 use crate::cluster::{self, Cluster};
-use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::Reader;
 use crate::installation::checks::running::{check_objects, check_standalone};
 use crate::installation::checks::{self, InstallCheck};
 use crate::installation::facts::health::{InstallationHealth, ValueOrReason};

@@ -3,14 +3,14 @@
 use gateway_api::kinds::ENVOY_GATEWAY;
 use gateway_findings::shell::ShellCommand;
 use gateway_install::{self as install, CONFIG_MAP, InstallKind, InstallObject, InstallOptions, NAME};
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure, FailureCause};
+use gateway_plugin_input::input::Reader;
 use kube::api::ListParams;
 use serde_json::{Value, json};
 
 use crate::args::installation::install::{ApplyFlags, DryRun, Install, InstallFlags};
 use crate::args::output::DocumentFormat;
 use crate::cluster::{self, Cluster};
-use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::Reader;
 use crate::installation::apply::{ApplyCounts, Installer};
 use crate::installation::checks::{self, InstallCheck, InstallPlan};
 use crate::installation::facts::ClusterState;
@@ -279,7 +279,8 @@ impl PreparedInstall {
             Ok((live::ApplyResult::Unchanged, _)) => "unchanged".to_owned(),
             // A dry run doesn't create the namespace or the CRD, so the API server says that it is "not found".
             Err(failure)
-                if failure.to_string().contains("not found") && prerequisite_is_planned(object, &self.objects) =>
+                if failure.cause() == Some(&FailureCause::NotFound)
+                    && prerequisite_is_planned(object, &self.objects) =>
             {
                 "created".to_owned()
             }

@@ -9,13 +9,13 @@ use gateway_api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
 use gateway_api::names::FLEET_MANAGED_BY;
 use gateway_findings::shell::ShellCommand;
 use gateway_install::{CONFIG_MAP, InstallKind, InstallObject, NAME};
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::args::installation::uninstall::Uninstall;
 use crate::cluster::{self, Cluster};
-use crate::exit::{CommandResult, Exit, Failure};
 use crate::installation::facts::manager::ManagingTool;
 use crate::installation::facts::ownership::{self, OtherControlPlane};
 use crate::installation::facts::{ControlPlane, foreign_objects};

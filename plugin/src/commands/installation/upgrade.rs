@@ -2,12 +2,12 @@
 
 use gateway_install::changes::changes;
 use gateway_install::{InstallKind, NAME};
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::input::Reader;
 
 use super::install::{InstallMode, PreparedInstall};
 use crate::args::installation::install::{ApplyFlags, DryRun, Upgrade};
 use crate::cluster::{self, Cluster};
-use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::Reader;
 use crate::installation::gateway_api::{CrdSource, GatewayApiCrds};
 use crate::installation::{documents, live, objects, prompt, settings};
 use crate::render::printer::Printer;

@@ -7,22 +7,22 @@ use gateway_api::any_object::AnyObject;
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_findings::report::{Finding, ReportedObject};
 use gateway_offline::revisions::{Revision, compare};
+use gateway_plugin_input::exit::{Exit, Failure};
+use gateway_plugin_input::flags::FileFlags;
+use gateway_plugin_input::input::Reader;
 use gateway_preview::report::{CheckedCluster, Coverage, FindingState, Preview, PreviewFinding, SUPPRESS, Suppression};
 use gateway_preview::same_mistake;
 use gateway_reports::facts::sources::{Sources, file_findings};
 use gateway_resources::decode::ManifestFinding;
+use gateway_tree::Tree;
+use gateway_tree::chart_values::changes::changed_releases;
+use gateway_tree::cluster::TreeCluster;
+use gateway_tree::ledger::comparison::{ComparedWith, uncompared};
+use gateway_tree::revision::Checkout;
 
 use super::relevance;
-use crate::args::source::FileFlags;
-use crate::exit::{Exit, Failure};
-use crate::input::Reader;
 use crate::offline;
-use crate::tree::Tree;
-use crate::tree::chart_values::changes::changed_releases;
-use crate::tree::cluster::TreeCluster;
-use crate::tree::ledger::comparison::{ComparedWith, uncompared};
-use crate::tree::revision::Checkout;
-use crate::tree::translation::TreeInput;
+use crate::repository::translation::TreeInput;
 
 /// The objects of `cluster` that an API server would accept, and the findings about its files.
 pub(super) fn admit(cluster: &TreeCluster) -> (Vec<AnyObject>, Vec<Finding>) {

@@ -9,16 +9,18 @@ use std::path::PathBuf;
 use gateway_findings::catalogue::{CATALOGUE, FILE_BROKEN};
 use gateway_findings::report::{Finding, ReportedObject, Severity};
 use gateway_findings::words::list;
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::flags::FileFlags;
+use gateway_plugin_input::input::Reader;
 use gateway_preview::report::{ChangeKind, FindingState, Migration, Preview, PreviewFinding};
+use gateway_tree::cluster::TreeCluster;
 
 use self::files::EarlierTree;
 use crate::args::output::{DocumentFormat, FailOn};
 use crate::args::preview::{Analyze, CLUSTER, Diff, PreviewFlags, PreviewFormat};
-use crate::args::source::{AgentFlags, FileFlags};
+use crate::args::source::AgentFlags;
 use crate::client::{QueryClient, report_gaps};
 use crate::cluster;
-use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::Reader;
 use crate::installation::checks::{self, Differences};
 use crate::render::junit::junit_with_properties;
 use crate::render::preview::coverage::{coverage, has_gaps, routes_checked, unchecked_sentences};
@@ -26,8 +28,7 @@ use crate::render::preview::{changes, findings, full_cause};
 use crate::render::printer::Printer;
 use crate::render::sarif::sarif;
 use crate::render::style::Style;
-use crate::tree::cluster::TreeCluster;
-use crate::tree::translation::TreeInput;
+use crate::repository::translation::TreeInput;
 
 /// Reports what is wrong with manifests, or what they would break and fix. In a cluster without an agent it also
 /// reports what a migration would change, and needs no manifests.

@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use gateway_api::any_object::AnyObject;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_preview::report::{ChangeKind, Preview};
-
-use crate::tree::cluster::TreeCluster;
-use crate::tree::document::Document;
+use gateway_tree::cluster::TreeCluster;
+use gateway_tree::document::Document;
 
 /// Parts of the names of Helm's functions that give another result each time.
 const RANDOM_FUNCTIONS: [&str; 9] = [

@@ -6,9 +6,11 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use gateway_findings::catalogue::{NO_ADDRESS, NO_SERVICE, has_code};
-use gateway_probe::client::{ByteStream, HTTP1, HTTP2, ProbeClient, failure};
+use gateway_plugin_input::exit::{Exit, Failure};
+use gateway_probe::client::{HTTP1, HTTP2, ProbeClient, failure};
 use gateway_probe::http::exchange;
 use gateway_proto::v1::ClientTls;
+use gateway_tls_client::ByteStream;
 use gateway_trace::live::{
     AddressFailure, ProbeResult, Reply, check_sendable, with_address_failure, with_address_result,
 };
@@ -19,7 +21,6 @@ use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::cluster;
-use crate::exit::{Exit, Failure};
 
 /// The timeout of the request if `--request-timeout` sets none, and the longest one.
 const MAX_TIMEOUT: Duration = Duration::from_secs(60);

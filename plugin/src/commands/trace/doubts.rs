@@ -1,10 +1,9 @@
 //! Decides whether a trace through files is undetermined, because it rests on a partial result or an assumption.
 
+use gateway_documents::pointer::strings_at;
 use gateway_findings::report::ReportedObject;
 use gateway_reports::facts::ExplainContext;
 use gateway_trace::report::{ExpectedResponse, Trace};
-
-use crate::tree::document::strings_at;
 
 /// Removes from `trace` what follows an approximate Route, since its backend is assumed.
 pub(super) fn end_at_approximate_route(context: &ExplainContext<'_>, trace: &mut Trace) {

@@ -10,6 +10,8 @@ use std::path::Path;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::query::ExplainKind;
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::input::Reader;
 use gateway_proto::v1::ClientTls;
 use gateway_reports::facts::ExplainContext;
 use gateway_trace::report::{LiveResult, Rating, Trace as Report};
@@ -19,12 +21,10 @@ use self::cases::{Expectation, TraceCase, TraceCaseResult};
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::trace::{ClientConnection, Trace};
 use crate::client::{AgentLocation, QueryClient, local, report_gaps};
-use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::Reader;
 use crate::render::junit::junit;
 use crate::render::printer::Printer;
 use crate::render::trace::{case as case_as_text, trace as as_text};
-use crate::tree::translation::{TranslatedCluster, TreeInput};
+use crate::repository::translation::{TranslatedCluster, TreeInput};
 
 const UNCHECKED_ROUTE_MAY_MATCH: &str = "a Route that wasn't checked may match this request";
 
@@ -128,7 +128,7 @@ fn trace_in_files(
                     exit: Exit::Usage,
                     message,
                     hints,
-                    forbidden: _,
+                    cause: _,
                 }) => {
                     printer.error(&message, &hints);
                     Ok(Exit::Usage)

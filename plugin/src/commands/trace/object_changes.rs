@@ -5,12 +5,12 @@ use std::time::Duration;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::query::ExplainKind;
 use gateway_inspect::journey::{Journey, Propagation, Step};
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::NamespaceFlag;
 use crate::args::source::AgentFlags;
 use crate::client::{QueryClient, RunningAgent};
-use crate::exit::{CommandResult, Exit, Failure};
 use crate::installation::waiting::progress::StepProgress;
 use crate::render::journey::{change_timeline, journey as as_text};
 use crate::render::printer::Printer;

@@ -11,6 +11,9 @@ use gateway_api::extension_server::{HookRequest, HookResponses};
 use gateway_infra::render::render;
 use gateway_ir as ir;
 use gateway_pipeline as pipeline;
+use gateway_plugin_input::decoding::Configuration;
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::input::Reader;
 use gateway_reports::facts::sources::Sources;
 use gateway_translate::fleets::fleet::{Fleet, GatewayContext};
 use gateway_translate::status::object::each_object_status;
@@ -22,12 +25,10 @@ use serde_json::Value;
 use crate::args::output::DocumentFormat;
 use crate::args::translate::{Translate, TranslateInput, TranslateOutput, XdsTypeFilter};
 use crate::bundle::support_bundle::SupportBundle;
-use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::Reader;
-use crate::offline::{self, Configuration, OfflineTranslation};
+use crate::offline::{self, OfflineTranslation};
 use crate::render::printer::Printer;
 use crate::render::streamed::StreamedValue;
-use crate::tree;
+use crate::repository::renderer;
 use document::{envoy_resources, representation};
 use saved_ir::{IrByFleet, read_saved_ir};
 
@@ -43,7 +44,7 @@ pub fn run(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
     }
     match &args.from {
         TranslateInput::GatewayApi => {
-            let manifests = tree::manifests::read(&args.files, &args.build, reader)?;
+            let manifests = gateway_tree::manifests::read(&args.files, &args.build, renderer::render, reader)?;
             let offline = offline::translate(manifests, &args.files, reader, printer)?;
             print_translation(args, &offline, printer)
         }
@@ -227,7 +228,7 @@ fn from_ir(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         Some(path) => offline::named_configuration(path, reader, printer)?,
         None => Configuration::default(),
     };
-    let files = tree::manifests::read(files, build, reader)?;
+    let files = gateway_tree::manifests::read(files, build, renderer::render, reader)?;
 
     let mut output = Output::default();
     if to.contains(&TranslateOutput::Xds) {

@@ -5,12 +5,11 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use gateway_documents::reading::read;
+use gateway_plugin_input::exit::{Exit, Failure};
+use gateway_plugin_input::input::SourceFile;
 use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-
-use crate::exit::{Exit, Failure};
-use crate::input::SourceFile;
 
 /// IRs by IR key. A bare IR has no key.
 pub(super) type IrByFleet<T> = BTreeMap<Option<Arc<str>>, T>;

@@ -2,11 +2,12 @@
 
 use std::process::{Command, Stdio};
 
+use gateway_plugin_input::exit::CommandResult;
+
 use crate::args::visual::dashboard::Dashboard;
 use crate::client::QueryClient;
 use crate::cluster::block_on;
 use crate::dashboard_proxy::DashboardProxy;
-use crate::exit::CommandResult;
 use crate::render::printer::Printer;
 
 /// Opens the dashboard, and proxies requests to it until the command is interrupted.

@@ -2,6 +2,8 @@
 
 use gateway_findings::report::LayerName;
 use gateway_graph::{Graph as Drawn, Node, picture};
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::input::Reader;
 use gateway_proto::v1::GraphRequest;
 use gateway_reports::filter::Filter;
 use gateway_reports::status::ObjectState;
@@ -10,11 +12,9 @@ use crate::args::output::DocumentFormat;
 use crate::args::visual::graph::{Graph, GraphFormat};
 use crate::client::{QueryClient, local, report_gaps};
 use crate::commands::status::{api_targets, filter, filter_for_cluster, missing_objects, not_found_message};
-use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::Reader;
 use crate::render::graph::{dot, mermaid, tree};
 use crate::render::printer::Printer;
-use crate::tree::translation::{TranslatedCluster, TreeInput};
+use crate::repository::translation::{TranslatedCluster, TreeInput};
 
 /// How many objects per tier are shown individually without `--all`, so that the picture fits on a page.
 const MAX_NODES_PER_TIER: u32 = 30;

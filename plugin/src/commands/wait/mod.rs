@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 
 use gateway_findings::query::{ExplainKind, ExplainQuery};
 use gateway_findings::report::{Finding, LayerName, Report, Severity};
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::input::{Reader, SourceFile};
 use kube::api::ApiResource;
 use serde::Deserialize as _;
 use serde_yaml::Value;
@@ -21,8 +23,6 @@ use crate::args::wait::{Goal, Wait};
 use crate::client::{AgentLocation, Freshness, QueryClient, RunningAgent};
 use crate::cluster::{self, Cluster};
 use crate::commands::explain::{ExtendedReport, print, questions};
-use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::{Reader, SourceFile};
 use crate::installation::waiting::progress::StepProgress;
 use crate::render::printer::Printer;
 use crate::render::style::Mark;

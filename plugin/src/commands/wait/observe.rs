@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 use gateway_findings::shell::ShellCommand;
 use gateway_findings::words::{age, count};
 use gateway_inspect::timeline::{Observation, ObservedPeriod, ObservedResult};
+use gateway_plugin_input::exit::{Exit, Failure};
 use gateway_proto::v1::ObserveRequest;
 
 use super::progress::WaitTarget;
 use crate::client::{RunningAgent, target};
-use crate::exit::{Exit, Failure};
 use crate::installation::waiting::progress::StepProgress;
 use crate::render::journey::duration;
 use crate::render::printer::Printer;

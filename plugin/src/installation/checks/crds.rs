@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use gateway_api::kinds::ENVOY_GATEWAY;
+use gateway_documents::pointer::{items_at, optional_string_at};
 use gateway_install::{InstallKind, InstallObject, MANAGER};
 
 use super::{InstallCheck, InstallPlan, managers};
 use crate::installation::facts::{ClusterState, InstalledCrd};
-use crate::installation::objects::{items_at, string_at};
 use crate::installation::version::version;
 
 /// Installed CRDs by name.
@@ -103,7 +103,7 @@ pub(super) fn lost_versions(installed: &InstalledCrd, replacement: &InstallObjec
     let versions = items_at(&replacement.content, "/spec/versions");
     let kept: Vec<&str> = versions
         .iter()
-        .filter_map(|version| string_at(version, "/name"))
+        .filter_map(|version| optional_string_at(version, "/name"))
         .collect();
 
     let mut lost = installed.stored_versions.clone();

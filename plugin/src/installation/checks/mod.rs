@@ -4,7 +4,7 @@ mod authorities;
 mod cluster;
 mod control_planes;
 mod crds;
-mod gateway_api;
+mod gateway_api_crds;
 mod managers;
 mod platform;
 pub mod running;
@@ -12,12 +12,11 @@ pub mod server;
 mod sizing;
 mod upgrade;
 
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::installation_check::{CheckResult, CheckResultState, InstallationCheck, MigrationDifference};
 use gateway_findings::report::{API_VERSION, ReportedObject};
 use gateway_install::{InstallObject, InstallOptions};
 use gateway_translate::status::differences::Difference;
-
-use gateway_api::kubernetes::metadata::ObjectKey;
 
 pub use super::differences::Differences;
 use super::facts::ClusterState;
@@ -101,7 +100,7 @@ const PREFLIGHT: &[Checker] = &[
     platform::check,
     cluster::permissions,
     cluster::namespaces,
-    gateway_api::check,
+    gateway_api_crds::check,
     crds::check,
     control_planes::check,
     managers::check,

@@ -48,7 +48,7 @@ pub(super) fn gateway_api(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<I
         };
         return vec![InstallCheck::failed("the Gateway API isn't installed", fix)];
     }
-    super::gateway_api::check(facts, plan)
+    super::gateway_api_crds::check(facts, plan)
 }
 
 /// Whether the agent and the certgen Job have their RBAC permissions.

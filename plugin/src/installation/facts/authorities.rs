@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use gateway_api::names::{PROXY_SECRET, RATE_LIMIT_SECRET};
+use gateway_documents::pointer::optional_string_at;
 use gateway_evidence::certificate::in_pem;
 use gateway_install::{AUTHORITY_CONFIG_MAP, InstallKind, NAME};
+use gateway_plugin_input::exit::Failure;
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::exit::Failure;
 use crate::installation::live;
-use crate::installation::objects::string_at;
 
 /// The CAs in one object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -69,7 +69,7 @@ fn lookup(answer: Result<Option<Value>, Failure>, read: fn(&Value) -> CaBundle) 
 }
 
 fn of_secret(secret: &Value) -> CaBundle {
-    let certificate = string_at(secret, "/metadata/annotations/cert-manager.io~1certificate-name");
+    let certificate = optional_string_at(secret, "/metadata/annotations/cert-manager.io~1certificate-name");
     CaBundle {
         fingerprints: fingerprints(&decoded_at(secret, "/data/ca.crt")),
         cert_manager_source: certificate.map(str::to_owned),
@@ -78,14 +78,18 @@ fn of_secret(secret: &Value) -> CaBundle {
 
 fn of_config_map(config_map: &Value) -> CaBundle {
     CaBundle {
-        fingerprints: fingerprints(string_at(config_map, "/data/ca.crt").unwrap_or_default().as_bytes()),
+        fingerprints: fingerprints(
+            optional_string_at(config_map, "/data/ca.crt")
+                .unwrap_or_default()
+                .as_bytes(),
+        ),
         cert_manager_source: None,
     }
 }
 
 fn of_webhook(webhook: &Value) -> CaBundle {
-    let certificate = string_at(webhook, "/metadata/annotations/cert-manager.io~1inject-ca-from");
-    let secret = string_at(webhook, "/metadata/annotations/cert-manager.io~1inject-ca-from-secret");
+    let certificate = optional_string_at(webhook, "/metadata/annotations/cert-manager.io~1inject-ca-from");
+    let secret = optional_string_at(webhook, "/metadata/annotations/cert-manager.io~1inject-ca-from-secret");
     CaBundle {
         fingerprints: fingerprints(&decoded_at(webhook, "/webhooks/0/clientConfig/caBundle")),
         cert_manager_source: certificate.or(secret).map(str::to_owned),
@@ -94,7 +98,7 @@ fn of_webhook(webhook: &Value) -> CaBundle {
 
 /// The bytes at `pointer`; empty if there are none. The API server returns only valid base64.
 fn decoded_at(object: &Value, pointer: &str) -> Vec<u8> {
-    let encoded = string_at(object, pointer).unwrap_or_default();
+    let encoded = optional_string_at(object, pointer).unwrap_or_default();
     STANDARD.decode(encoded).unwrap_or_default()
 }
 

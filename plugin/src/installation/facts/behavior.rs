@@ -1,9 +1,8 @@
 //! Finds the objects that use a feature whose traffic differs on purpose from Envoy Gateway's.
 
 use gateway_api::kinds::ObjectKind;
+use gateway_documents::pointer::optional_string_at;
 use serde_json::Value;
-
-use crate::installation::objects::string_at;
 
 /// A change of behavior, and the objects that it concerns.
 #[derive(Clone, Debug)]
@@ -112,8 +111,8 @@ pub fn notices(objects: &[(ObjectKind, Value)]) -> Vec<BehaviorNotice> {
         let mut users = Vec::new();
         for (object_kind, object) in objects {
             if object_kind.names().kind == kind && object.get("spec").is_some_and(is_used) {
-                let namespace = string_at(object, "/metadata/namespace").unwrap_or_default();
-                let name = string_at(object, "/metadata/name").unwrap_or_default();
+                let namespace = optional_string_at(object, "/metadata/namespace").unwrap_or_default();
+                let name = optional_string_at(object, "/metadata/name").unwrap_or_default();
                 users.push(format!("{kind} {namespace}/{name}"));
             }
         }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use gateway_plugin_input::exit::Failure;
 use kube::api::{Api, ApiResource, DynamicObject, ListParams};
 use kube::core::ObjectMeta;
 use kube::discovery::{ApiGroup, Discovery, Scope, verbs};
 
 use crate::cluster::Cluster;
-use crate::exit::Failure;
 use crate::installation::live::none_if_not_found;
 use crate::installation::objects::LEASE;
 

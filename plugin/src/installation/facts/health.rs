@@ -3,9 +3,11 @@
 use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
+use gateway_documents::pointer::optional_string_at;
 use gateway_documents::reading::read;
 use gateway_infra::rollout::{PodState, pod_readiness};
 use gateway_install::{InstallKind, NAME, SECRETS, Validity, validity};
+use gateway_plugin_input::exit::{Exit, Failure};
 use gateway_reports::proxies::ProxyList;
 use gateway_resources::decode;
 use k8s_openapi::api::apps::v1::Deployment;
@@ -14,9 +16,8 @@ use serde_json::Value;
 
 use super::authorities::InstalledAuthorities;
 use crate::cluster::Cluster;
-use crate::exit::{Exit, Failure};
 use crate::installation::live;
-use crate::installation::objects::{CONTROL_PLANE_SELECTOR, LEASE, string_at};
+use crate::installation::objects::{CONTROL_PLANE_SELECTOR, LEASE};
 use crate::installation::skew::ComponentVersions;
 use crate::installation::waiting::rollout::{RolloutProgress, progress};
 
@@ -128,10 +129,12 @@ async fn leader(cluster: &Cluster, namespace: &str) -> Result<Option<Leader>, Fa
 impl Leader {
     /// Reads a Lease. One without a valid time counts as expired.
     pub fn from_lease(lease: &Value) -> Self {
-        let renew_time = string_at(lease, "/spec/renewTime").unwrap_or_default();
+        let renew_time = optional_string_at(lease, "/spec/renewTime").unwrap_or_default();
         let duration = lease.pointer("/spec/leaseDurationSeconds").and_then(Value::as_i64);
         Self {
-            holder: string_at(lease, "/spec/holderIdentity").unwrap_or_default().to_owned(),
+            holder: optional_string_at(lease, "/spec/holderIdentity")
+                .unwrap_or_default()
+                .to_owned(),
             renewed: renew_time.parse::<Timestamp>().map_or(0, |time| time.unix_seconds()),
             lease_seconds: duration.unwrap_or(0),
             is_gone: false,

@@ -2,13 +2,14 @@
 
 use std::fmt;
 
+use gateway_documents::pointer::{items_at, optional_string_at};
 use gateway_install::{InstallKind, MANAGED_BY, NAME};
+use gateway_plugin_input::exit::Failure;
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::exit::Failure;
 use crate::installation::live::{self, Lookup};
-use crate::installation::objects::{annotation, items_at, label, string_at};
+use crate::installation::objects::{annotation, label};
 
 /// A tool, and the traces that it leaves on the objects that it applies.
 struct Tool {
@@ -91,7 +92,7 @@ impl ManagingTool {
         }
 
         for entry in items_at(object, "/metadata/managedFields") {
-            let field_manager = string_at(entry, "/manager").unwrap_or_default();
+            let field_manager = optional_string_at(entry, "/manager").unwrap_or_default();
             if tool
                 .field_managers
                 .iter()

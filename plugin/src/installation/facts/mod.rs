@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::envoy_gateway::defaults::CONTROLLER_NAME;
 use gateway_api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
+use gateway_documents::pointer::{items_at, optional_string_at};
 use gateway_install::{
     AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, CONFIG_MAP, InstallKind, InstallObject, InstallOptions, MANAGED_BY, MANAGER,
     REFUSED_CONFIG_MAP, SECRETS, VERSION,
 };
+use gateway_plugin_input::exit::Failure;
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::Api;
 use serde_json::Value;
@@ -15,10 +17,9 @@ use serde_json::Value;
 use super::differences::Differences;
 use super::live;
 use super::live::{Lookup, MAX_CONCURRENT_REQUESTS, none_if_forbidden};
-use super::objects::{Key, annotation, config_text, first_image, is_condition_true, items_at, key, label, string_at};
+use super::objects::{Key, annotation, config_text, first_image, is_condition_true, key, label};
 use super::platform::Platform;
 use crate::cluster::Cluster;
-use crate::exit::Failure;
 use crate::installation::facts::permissions::{
     RequiredPermission, denied, is_allowed, permission, permissions_to_apply, required_permissions,
 };
@@ -255,8 +256,8 @@ pub async fn definitions(cluster: &Cluster) -> Result<Option<BTreeMap<String, In
 
     let mut by_name = BTreeMap::new();
     for crd in &crds {
-        if let Some(GATEWAY_API | ENVOY_GATEWAY) = string_at(crd, "/spec/group")
-            && let Some(name) = string_at(crd, "/metadata/name")
+        if let Some(GATEWAY_API | ENVOY_GATEWAY) = optional_string_at(crd, "/spec/group")
+            && let Some(name) = optional_string_at(crd, "/metadata/name")
         {
             by_name.insert(name.to_owned(), InstalledCrd::from_manifest(crd));
         }
@@ -308,7 +309,7 @@ impl ControlPlane {
             }
         }
         Self {
-            namespace: string_at(deployment, "/metadata/namespace")
+            namespace: optional_string_at(deployment, "/metadata/namespace")
                 .unwrap_or_default()
                 .to_owned(),
             managed_by: label(deployment, MANAGED_BY).map(str::to_owned),
@@ -343,8 +344,12 @@ impl InstalledClass {
     /// Reads a GatewayClass.
     pub fn from_manifest(class: &Value) -> Self {
         Self {
-            name: string_at(class, "/metadata/name").unwrap_or_default().to_owned(),
-            controller_name: string_at(class, "/spec/controllerName").unwrap_or_default().to_owned(),
+            name: optional_string_at(class, "/metadata/name")
+                .unwrap_or_default()
+                .to_owned(),
+            controller_name: optional_string_at(class, "/spec/controllerName")
+                .unwrap_or_default()
+                .to_owned(),
             accepted: is_condition_true(class, "Accepted"),
         }
     }
@@ -387,7 +392,7 @@ async fn unusable_namespaces(
     for name in names {
         let problem = match live::lookup(cluster, InstallKind::Namespace, None, name).await? {
             Lookup::Absent => NamespaceProblem::Absent,
-            Lookup::Found(namespace) if string_at(&namespace, "/status/phase") == Some("Terminating") => {
+            Lookup::Found(namespace) if optional_string_at(&namespace, "/status/phase") == Some("Terminating") => {
                 NamespaceProblem::Terminating
             }
             // If a hidden one is unusable, the API server says so when the first object is created in it.

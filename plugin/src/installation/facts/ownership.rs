@@ -5,15 +5,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_documents::pointer::optional_string_at;
 use gateway_install::configuration::ConfigFile;
 use gateway_install::{CONFIG_MAP, INSTANCE, InstallKind, MANAGED_BY, MANAGER, NAME};
+use gateway_plugin_input::exit::Failure;
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::exit::Failure;
 use crate::installation::live;
 use crate::installation::objects::{
-    CONTROL_PLANE_SELECTOR, KINDS, Key, config_text, is_from_helm_chart, key_of, label, string_at,
+    CONTROL_PLANE_SELECTOR, KINDS, Key, config_text, is_from_helm_chart, key_of, label,
 };
 use crate::installation::settings::PreviousInstall;
 
@@ -58,7 +59,7 @@ async fn managed_by(cluster: &Cluster, tool: &str) -> Result<Vec<(InstallKind, V
 /// When the API server doesn't answer or refuses.
 pub async fn control_planes(cluster: &Cluster) -> Result<Vec<Value>, Failure> {
     let mut found = live::list(cluster, InstallKind::Deployment, CONTROL_PLANE_SELECTOR).await?;
-    found.retain(|deployment| string_at(deployment, "/metadata/name") == Some(NAME));
+    found.retain(|deployment| optional_string_at(deployment, "/metadata/name") == Some(NAME));
     Ok(found)
 }
 
@@ -120,11 +121,13 @@ fn namespaces_bound_to_role<'m>(
 
 /// The namespace of the control plane that an object is for, if the object itself shows it.
 fn control_plane_namespace(kind: InstallKind, object: &Value) -> Option<&str> {
-    let object_namespace = string_at(object, "/metadata/namespace");
+    let object_namespace = optional_string_at(object, "/metadata/namespace");
     match kind {
-        InstallKind::MutatingWebhookConfiguration => string_at(object, "/webhooks/0/clientConfig/service/namespace"),
+        InstallKind::MutatingWebhookConfiguration => {
+            optional_string_at(object, "/webhooks/0/clientConfig/service/namespace")
+        }
         InstallKind::RoleBinding | InstallKind::ClusterRoleBinding => {
-            string_at(object, "/subjects/0/namespace").or(object_namespace)
+            optional_string_at(object, "/subjects/0/namespace").or(object_namespace)
         }
         InstallKind::Role | InstallKind::ClusterRole => None,
         _ => object_namespace,
@@ -137,7 +140,7 @@ fn binds_role(binding: &Value, role_kind: InstallKind, role: &Value) -> bool {
         let value = binding.pointer(binding_field);
         value.is_some() && value == role.pointer(role_field)
     };
-    string_at(binding, "/roleRef/kind") == Some(role_kind.kind())
+    optional_string_at(binding, "/roleRef/kind") == Some(role_kind.kind())
         && is_same("/roleRef/name", "/metadata/name")
         && (role_kind == InstallKind::ClusterRole || is_same("/metadata/namespace", "/metadata/namespace"))
 }
@@ -209,7 +212,7 @@ pub fn owns_proxies_in(
 pub async fn neighbours(cluster: &Cluster, namespace: &str) -> Result<Vec<OtherControlPlane>, Failure> {
     let mut neighbours = Vec::new();
     for deployment in control_planes(cluster).await? {
-        let Some(other_namespace) = string_at(&deployment, "/metadata/namespace") else {
+        let Some(other_namespace) = optional_string_at(&deployment, "/metadata/namespace") else {
             continue;
         };
         if other_namespace == namespace {

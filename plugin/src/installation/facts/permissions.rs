@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use gateway_install::{InstallKind, InstallObject};
+use gateway_plugin_input::exit::Failure;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
 use kube::api::{Api, PostParams};
 
 use crate::cluster::Cluster;
-use crate::exit::Failure;
 use crate::installation::live::MAX_CONCURRENT_REQUESTS;
 
 /// A required RBAC permission.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use gateway_findings::shell::ShellCommand;
 use gateway_install::values::{DEFAULT_IMAGE, RELEASED_IMAGE};
 use gateway_install::{InstallKind, InstallObject, NAME};
+use gateway_plugin_input::exit::{Exit, Failure};
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::batch::v1::{Job, JobCondition};
 use k8s_openapi::api::core::v1::Pod;
@@ -15,7 +16,6 @@ use tokio::time::Instant;
 
 use super::live;
 use crate::cluster::Cluster;
-use crate::exit::{Exit, Failure};
 use crate::installation::objects::{CONTROL_PLANE_SELECTOR, is_condition_true};
 use crate::installation::waiting::progress::StepProgress;
 use crate::installation::waiting::rollout::RolloutProgress;

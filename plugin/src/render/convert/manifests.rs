@@ -1,8 +1,8 @@
 //! Renders converted objects as YAML.
 
 use gateway_convert::manifests::objects::Manifest;
+use gateway_plugin_input::exit::Failure;
 
-use crate::exit::Failure;
 use crate::render::escape::line;
 use crate::render::text::wrap;
 use crate::render::yaml::{encoding_error, from_json};

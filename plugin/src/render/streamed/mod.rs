@@ -7,13 +7,13 @@ use std::cell::RefCell;
 use std::io::Write;
 
 use gateway_findings::escape::json;
+use gateway_plugin_input::exit::Failure;
 use serde::ser::{Error as _, SerializeSeq as _};
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 use super::{escape, yaml};
 use crate::args::output::DocumentFormat;
-use crate::exit::Failure;
 use lines::LineFilter;
 
 /// A value, or why it can't be encoded.

@@ -1,5 +1,6 @@
 //! Status conditions and their ownership, as values that the status writer can compare.
 
+pub mod generations;
 pub mod live;
 pub mod merge;
 pub mod rollout;

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_documents::pointer::string_at;
 use serde_json::Value;
 
 use super::releases::ChartRelease;
 use crate::ingress::{Backend, Ingress, Path, Rule};
 use crate::nginx::url::is_hostname;
-use crate::syntax::{is_one_of, text_at, texts_by_name};
+use crate::syntax::{is_one_of, texts_by_name};
 
 const HOST_KEYS: &str = "host hosts hostname hostName hostnames domain extraHosts";
 const PATH_KEYS: &str = "path paths extraPaths http";
@@ -91,7 +92,7 @@ fn describe(value: &Value, is_host: bool, outer: &Description, found: &mut Vec<D
         } else if is_one_of(key, CLASS_KEYS) {
             own.class = child.as_str().filter(|class| is_hostname(class)).map(str::to_owned);
         } else if is_one_of(key, PATH_KEYS) {
-            add_paths(child, text_at(value, "/pathType"), &mut paths);
+            add_paths(child, string_at(value, "/pathType"), &mut paths);
         } else if is_one_of(key, HOST_KEYS) || (is_host && key == "name") {
             hosts.extend(texts(child));
             children.push((child, true));
@@ -145,7 +146,7 @@ fn add_paths(value: &Value, path_type: &str, paths: &mut Vec<Path>) {
             }
         }
         Value::Object(fields) => match fields.get("path").or_else(|| fields.get("paths")) {
-            Some(inner) => add_paths(inner, text_at(value, "/pathType"), paths),
+            Some(inner) => add_paths(inner, string_at(value, "/pathType"), paths),
             None => paths.push(path_of("/", "")),
         },
         Value::Null | Value::Bool(_) | Value::Number(_) => {}

@@ -8,6 +8,7 @@ pub(crate) mod workloads;
 use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_documents::pointer::string_at;
 use gateway_documents::reading::read;
 use gateway_documents::yaml::Budget;
 use gateway_resources::decode;
@@ -21,7 +22,7 @@ use self::services::ResolvedPort;
 use self::workloads::ControllerWorkload;
 use crate::ingress::{Backend, Ingress};
 use crate::summary::Notes;
-use crate::syntax::{text_at, texts_by_name};
+use crate::syntax::texts_by_name;
 
 /// The keys of a controller's ConfigMap that name one with headers: for requests, and for responses.
 pub(crate) const HEADER_MAP_KEYS: [&str; 2] = ["proxy-set-headers", "add-headers"];
@@ -91,8 +92,8 @@ impl Input {
     /// # Errors
     /// The object and the field that is invalid.
     pub fn add(&mut self, mut object: Value, namespace: &str) -> Result<(), String> {
-        let version = text_at(&object, "/apiVersion").to_owned();
-        let kind = text_at(&object, "/kind").to_owned();
+        let version = string_at(&object, "/apiVersion").to_owned();
+        let kind = string_at(&object, "/kind").to_owned();
         if let Some(item_kind) = kind.strip_suffix("List")
             && let Some(Value::Array(items)) = object.get_mut("items")
         {
@@ -274,11 +275,11 @@ pub(crate) fn object_named(text: &str) -> Option<ObjectKey> {
 }
 
 fn object_key(object: &Value, default_namespace: &str) -> ObjectKey {
-    let namespace = match text_at(object, "/metadata/namespace") {
+    let namespace = match string_at(object, "/metadata/namespace") {
         "" => default_namespace,
         namespace => namespace,
     };
-    ObjectKey::new(namespace, text_at(object, "/metadata/name"))
+    ObjectKey::new(namespace, string_at(object, "/metadata/name"))
 }
 
 /// The Secret that has the users of `original` in Envoy's format.

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_documents::pointer::{items_at, string_at};
 use serde_json::Value;
 
-use crate::syntax::{boolean, items_at, text_at, texts_by_name};
+use crate::syntax::{boolean, texts_by_name};
 
 /// The major and minor version of ingress-nginx.
 pub(crate) type ControllerVersion = (u32, u32);
@@ -93,7 +94,7 @@ impl ControllerWorkload {
         Some(Self {
             key,
             flags: ControllerFlags::parse(&words),
-            version: image_version(text_at(container, "/image")),
+            version: image_version(string_at(container, "/image")),
             pod_labels: texts_by_name(template, "/metadata/labels"),
             listens_on_nodes: has_host_port || template.pointer("/spec/hostNetwork") == Some(&Value::Bool(true)),
         })
@@ -108,7 +109,7 @@ fn command_line(container: &Value) -> impl Iterator<Item = &str> {
 }
 
 fn is_controller(container: &Value) -> bool {
-    let image = text_at(container, "/image");
+    let image = string_at(container, "/image");
     image.contains("ingress-nginx/controller")
         || image.contains("nginx-ingress-controller")
         || command_line(container).any(|word| word.ends_with("/nginx-ingress-controller"))
@@ -118,8 +119,8 @@ fn is_controller(container: &Value) -> bool {
 fn with_variables(word: &str, container: &Value, namespace: &str) -> String {
     let mut word = word.to_owned();
     for variable in items_at(container, "/env") {
-        let reference = format!("$({})", text_at(variable, "/name"));
-        if text_at(variable, "/valueFrom/fieldRef/fieldPath") == "metadata.namespace" {
+        let reference = format!("$({})", string_at(variable, "/name"));
+        if string_at(variable, "/valueFrom/fieldRef/fieldPath") == "metadata.namespace" {
             word = word.replace(&reference, namespace);
         } else if let Some(value) = variable.get("value").and_then(Value::as_str) {
             word = word.replace(&reference, value);

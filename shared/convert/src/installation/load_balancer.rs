@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use gateway_documents::pointer::{items_at, string_at};
 use serde_json::{Value, json};
 
 use crate::manifests::objects::without_empty;
 use crate::summary::Notes;
-use crate::syntax::{contains_any, items_at, starts_with_any, text_at, texts_by_name};
+use crate::syntax::{contains_any, starts_with_any, texts_by_name};
 
 const SUBJECT: &str = "Service";
 
@@ -39,9 +40,9 @@ impl ControllerService {
             kind: kind.to_owned(),
             annotations,
             source_ranges: items_at(spec, "/loadBalancerSourceRanges").to_vec(),
-            class: text_at(spec, "/loadBalancerClass").to_owned(),
-            traffic_policy: text_at(spec, "/externalTrafficPolicy").to_owned(),
-            has_fixed_address: !text_at(spec, "/loadBalancerIP").is_empty()
+            class: string_at(spec, "/loadBalancerClass").to_owned(),
+            traffic_policy: string_at(spec, "/externalTrafficPolicy").to_owned(),
+            has_fixed_address: !string_at(spec, "/loadBalancerIP").is_empty()
                 || !items_at(spec, "/externalIPs").is_empty(),
         }
     }
@@ -49,19 +50,20 @@ impl ControllerService {
     /// `None` unless the Service `object` takes the requests of clients.
     pub(super) fn from_object(object: &Value) -> Option<Self> {
         let is_for_clients = |port: &Value| {
-            let is_named_so = ["http", "https"].contains(&text_at(port, "/name"));
+            let is_named_so = ["http", "https"].contains(&string_at(port, "/name"));
             let has_number = matches!(port.get("port").and_then(Value::as_u64), Some(80 | 443));
-            let is_webhook = text_at(port, "/targetPort") == "webhook" || text_at(port, "/name").contains("webhook");
+            let is_webhook =
+                string_at(port, "/targetPort") == "webhook" || string_at(port, "/name").contains("webhook");
             (is_named_so || has_number) && !is_webhook
         };
         if !items_at(object, "/spec/ports").iter().any(is_for_clients) {
             return None;
         }
-        let kind = match text_at(object, "/spec/type") {
+        let kind = match string_at(object, "/spec/type") {
             "" => "ClusterIP",
             kind => kind,
         };
-        let name = format!("Service {}", text_at(object, "/metadata/name"));
+        let name = format!("Service {}", string_at(object, "/metadata/name"));
         let annotations = texts_by_name(object, "/metadata/annotations");
         Some(Self::new(name, kind, annotations, object.get("spec")?))
     }

@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::config::Config;
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_documents::pointer::string_at;
 use gateway_evidence::assumed;
 use gateway_pipeline::{Cache, PipelineOutput};
 use gateway_reports::facts::ExplainContext;
@@ -28,7 +29,6 @@ use self::requests::Probe;
 use self::stand_ins::StandInCertificate;
 use crate::conversion::Conversion;
 use crate::manifests::objects::Manifest;
-use crate::syntax::text_at;
 
 /// The result of the check against our model.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -253,8 +253,8 @@ fn services_by_backend(conversion: &Conversion) -> BTreeMap<String, &str> {
     let mut services = BTreeMap::new();
     for manifest in &conversion.manifests {
         if let Some(service) = manifest.stands_for.as_deref() {
-            let namespace = text_at(&manifest.object, "/metadata/namespace");
-            let name = text_at(&manifest.object, "/metadata/name");
+            let namespace = string_at(&manifest.object, "/metadata/namespace");
+            let name = string_at(&manifest.object, "/metadata/name");
             services.insert(format!("{namespace}/{name}"), service);
         }
     }

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::config::Config;
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_documents::pointer::string_at;
 use serde_json::{Value, json};
 
 use crate::input::Input;
 use crate::manifests::objects::{Manifest, without_empty};
-use crate::syntax::text_at;
 
 /// The password file of a Secret for basic authentication.
 const USERS: &str = "nobody:{SHA}AAAAAAAAAAAAAAAAAAAAAAAAAAA=";
@@ -64,10 +64,10 @@ pub(super) fn with_known_parts(
     let mut references = References::default();
     let mut written_secrets = BTreeSet::new();
     for Manifest { object, .. } in manifests {
-        let namespace = text_at(object, "/metadata/namespace");
+        let namespace = string_at(object, "/metadata/namespace");
         references.collect(object, namespace);
-        if text_at(object, "/kind") == "Secret" {
-            written_secrets.insert((namespace, text_at(object, "/metadata/name")));
+        if string_at(object, "/kind") == "Secret" {
+            written_secrets.insert((namespace, string_at(object, "/metadata/name")));
         }
     }
 
@@ -120,7 +120,7 @@ fn service(namespace: &str, name: &str, ports: &Value) -> Value {
 fn missing_gateway_class(manifests: &[&Manifest]) -> Option<Value> {
     if manifests
         .iter()
-        .any(|manifest| text_at(&manifest.object, "/kind") == "GatewayClass")
+        .any(|manifest| string_at(&manifest.object, "/kind") == "GatewayClass")
     {
         return None;
     }
@@ -161,7 +161,7 @@ impl<'m> References<'m> {
     /// Records `item` if `field` holds references, and searches it otherwise.
     fn collect_field(&mut self, field: &str, item: &'m Value, namespace: &'m str) {
         let target_namespace = item.get("namespace").and_then(Value::as_str).unwrap_or(namespace);
-        let target = (target_namespace, text_at(item, "/name"));
+        let target = (target_namespace, string_at(item, "/name"));
         match (field, item.get("port").and_then(Value::as_u64)) {
             ("backendRefs" | "backendRef", Some(port)) => {
                 self.services.entry(target).or_default().insert(port);

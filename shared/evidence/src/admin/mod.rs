@@ -3,5 +3,5 @@
 pub mod clusters;
 pub mod config_dump;
 pub mod load;
-pub mod responses;
-pub mod stats;
+
+pub use gateway_envoy_process::{responses, stats};

@@ -7,6 +7,7 @@ use std::fmt;
 
 use gateway_api::kubernetes::endpoint_slice::SERVICE_NAME_LABEL;
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
+use gateway_documents::pointer::{items_at, string_at};
 use serde_json::Value;
 
 /// The containers of a proxy pod that aren't the user's.
@@ -152,7 +153,7 @@ impl ProxyService {
         let key = key_of(service);
         let ingress = items_at(service, "/status/loadBalancer/ingress");
 
-        let is_node_port = text_at(service, "/spec/type") == "NodePort";
+        let is_node_port = string_at(service, "/spec/type") == "NodePort";
         let own_slices: Vec<&Value> = slices.iter().filter(|slice| service_of(slice) == &*key.name).collect();
         let mut endpoints = own_slices.iter().flat_map(|slice| items_at(slice, "/endpoints"));
         let ranges = items_at(service, "/spec/loadBalancerSourceRanges").iter();
@@ -169,7 +170,7 @@ impl ProxyService {
                     } else {
                         None
                     },
-                    tls_annotation: annotations::tls_termination(service, text_at(port, "/name"), number),
+                    tls_annotation: annotations::tls_termination(service, string_at(port, "/name"), number),
                     target: target_of(port, number, pods),
                     error: load_balancer_error(ingress, number, protocol),
                 });
@@ -183,9 +184,9 @@ impl ProxyService {
             source_ranges: ranges.filter_map(Value::as_str).map(str::to_owned).collect(),
             proxy_header_annotation: annotations::proxy_header(service),
             is_ipv6_only: matches!(items_at(service, "/spec/ipFamilies"), [family] if family == "IPv6"),
-            awaits_load_balancer: text_at(service, "/spec/type") == "LoadBalancer" && ingress.is_empty(),
+            awaits_load_balancer: string_at(service, "/spec/type") == "LoadBalancer" && ingress.is_empty(),
             warning: match events {
-                Ok(events) => Ok(current_warning(text_at(service, "/metadata/uid"), events, now)),
+                Ok(events) => Ok(current_warning(string_at(service, "/metadata/uid"), events, now)),
                 Err(why) => Err(why.to_owned()),
             },
             key,
@@ -207,13 +208,13 @@ fn target_of(port: &Value, number: i64, pods: &[Value]) -> PortTarget {
                     continue;
                 };
                 let is_target = match name {
-                    Some(name) => text_at(declared, "/name") == name,
+                    Some(name) => string_at(declared, "/name") == name,
                     None => declared_number == target_number,
                 };
                 if !is_target || protocol_of(declared) != protocol_of(port) {
                     continue;
                 }
-                if OWN_CONTAINERS.contains(&text_at(container, "/name")) {
+                if OWN_CONTAINERS.contains(&string_at(container, "/name")) {
                     return PortTarget::Number(declared_number);
                 }
                 return PortTarget::Sidecar(declared_number);
@@ -232,7 +233,7 @@ fn load_balancer_error(ingress: &[Value], number: i64, protocol: &str) -> Option
     for status in ingress.iter().flat_map(|point| items_at(point, "/ports")) {
         let is_that_port =
             status.get("port").and_then(Value::as_i64) == Some(number) && protocol_of(status) == protocol;
-        let error = text_at(status, "/error");
+        let error = string_at(status, "/error");
         if is_that_port && !error.is_empty() {
             return Some(error.to_owned());
         }
@@ -245,7 +246,7 @@ fn load_balancer_error(ingress: &[Value], number: i64, protocol: &str) -> Option
 pub fn slice_selector(services: &[Value]) -> Option<String> {
     let names: Vec<&str> = services
         .iter()
-        .map(|service| text_at(service, "/metadata/name"))
+        .map(|service| string_at(service, "/metadata/name"))
         .collect();
     match names.len() {
         0 => None,
@@ -272,16 +273,16 @@ fn foreign_endpoints(slices: &[&Value], pods: &[Value]) -> Vec<ForeignEndpoint> 
         pod_addresses.extend(
             items_at(pod, "/status/podIPs")
                 .iter()
-                .map(|entry| text_at(entry, "/ip")),
+                .map(|entry| string_at(entry, "/ip")),
         );
     }
     for slice in slices {
         for endpoint in items_at(slice, "/endpoints") {
-            let address = text_at(endpoint, "/addresses/0");
+            let address = string_at(endpoint, "/addresses/0");
             if is_ready(endpoint) && !pod_addresses.contains(address) {
                 foreign.push(ForeignEndpoint {
                     address: address.to_owned(),
-                    slice: text_at(slice, "/metadata/name").to_owned(),
+                    slice: string_at(slice, "/metadata/name").to_owned(),
                 });
             }
         }
@@ -293,7 +294,7 @@ fn foreign_endpoints(slices: &[&Value], pods: &[Value]) -> Vec<ForeignEndpoint> 
 pub fn ready_pods(slices: &[Value]) -> BTreeSet<String> {
     let mut pods = BTreeSet::new();
     for endpoint in slices.iter().flat_map(|slice| items_at(slice, "/endpoints")) {
-        let pod = text_at(endpoint, "/targetRef/name");
+        let pod = string_at(endpoint, "/targetRef/name");
         if is_ready(endpoint) && !pod.is_empty() {
             pods.insert(pod.to_owned());
         }
@@ -310,12 +311,12 @@ fn is_ready(endpoint: &Value) -> bool {
 fn current_warning(uid: &str, events: &[Value], now: i64) -> Option<ServiceWarning> {
     let mut own = Vec::new();
     for event in events {
-        if text_at(event, "/involvedObject/uid") == uid && !ENDPOINT_CONTROLLERS.contains(&source_of(event)) {
+        if string_at(event, "/involvedObject/uid") == uid && !ENDPOINT_CONTROLLERS.contains(&source_of(event)) {
             own.push(event);
         }
     }
     // Times have whole seconds. Of two Events in one second, the later one has the greater resourceVersion.
-    let version = |event: &Value| text_at(event, "/metadata/resourceVersion").parse::<u64>().ok();
+    let version = |event: &Value| string_at(event, "/metadata/resourceVersion").parse::<u64>().ok();
     own.sort_by_key(|event| std::cmp::Reverse((last_seen(event), version(event))));
 
     let mut succeeded = BTreeSet::new();
@@ -323,15 +324,15 @@ fn current_warning(uid: &str, events: &[Value], now: i64) -> Option<ServiceWarni
         if now.saturating_sub(last_seen(event)) > EVENT_LIFETIME {
             break;
         }
-        let reason = text_at(event, "/reason");
-        if text_at(event, "/type") != "Warning" {
+        let reason = string_at(event, "/reason");
+        if string_at(event, "/type") != "Warning" {
             if reason != ATTEMPT_REASON {
                 succeeded.insert(source_of(event));
             }
         } else if !succeeded.contains(source_of(event)) {
             return Some(ServiceWarning {
                 reason: reason.to_owned(),
-                message: text_at(event, "/message").to_owned(),
+                message: string_at(event, "/message").to_owned(),
             });
         }
     }
@@ -340,8 +341,8 @@ fn current_warning(uid: &str, events: &[Value], now: i64) -> Option<ServiceWarni
 
 /// The controller that emitted `event`. The two Event APIs have different fields for it.
 fn source_of(event: &Value) -> &str {
-    match text_at(event, "/source/component") {
-        "" => text_at(event, "/reportingComponent"),
+    match string_at(event, "/source/component") {
+        "" => string_at(event, "/reportingComponent"),
         component => component,
     }
 }
@@ -362,7 +363,7 @@ fn last_seen(event: &Value) -> i64 {
 }
 
 fn time_at(object: &Value, pointer: &str) -> Option<i64> {
-    let time: Timestamp = text_at(object, pointer).parse().ok()?;
+    let time: Timestamp = string_at(object, pointer).parse().ok()?;
     Some(time.unix_seconds())
 }
 
@@ -372,22 +373,9 @@ fn protocol_of(port: &Value) -> &str {
 
 fn key_of(object: &Value) -> ObjectKey {
     ObjectKey::new(
-        text_at(object, "/metadata/namespace"),
-        text_at(object, "/metadata/name"),
+        string_at(object, "/metadata/namespace"),
+        string_at(object, "/metadata/name"),
     )
-}
-
-/// The string at `pointer`; empty if there is none.
-fn text_at<'v>(object: &'v Value, pointer: &str) -> &'v str {
-    object.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
-}
-
-/// The items of the list at `pointer`; none if there is no list.
-fn items_at<'v>(object: &'v Value, pointer: &str) -> &'v [Value] {
-    match object.pointer(pointer) {
-        Some(Value::Array(items)) => items,
-        _ => &[],
-    }
 }
 
 #[cfg(test)]

@@ -1,6 +1,8 @@
 //! CIDR ranges: `10.0.0.0/8`, `2001:db8::/32`.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
+
+use ipnet::IpNet;
 
 /// The error message for an invalid range.
 pub const INVALID_CIDR_MESSAGE: &str =
@@ -33,18 +35,8 @@ impl AddressRange {
 
     /// The first address of the range: its address with the host bits cleared.
     pub fn network(&self) -> IpAddr {
-        let length = u32::from(self.length);
-        // `checked_shr` is `None` if the prefix is the whole address, which leaves no host bits.
-        match self.address {
-            IpAddr::V4(address) => {
-                let host_bits = u32::MAX.checked_shr(length).unwrap_or(0);
-                IpAddr::V4(Ipv4Addr::from_bits(address.to_bits() & !host_bits))
-            }
-            IpAddr::V6(address) => {
-                let host_bits = u128::MAX.checked_shr(length).unwrap_or(0);
-                IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & !host_bits))
-            }
-        }
+        // A prefix that is longer than the address leaves no host bits.
+        IpNet::new(self.address, self.length).map_or(self.address, |range| range.network())
     }
 
     /// Whether `address` lies in the range. An address of the other IP family never does.

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use gateway_envoy_process::nack::taken_address;
 use gateway_evidence::live::KindAndKey;
 use gateway_findings::report::ReportedObject;
 use gateway_translate::decision::{ParentOutcome, RouteFragment};
@@ -26,13 +27,6 @@ pub struct Culprit {
 
 /// Shorter values match too many messages to prove anything.
 const MIN_EVIDENCE_LENGTH: usize = 2;
-
-/// The address that Envoy failed to bind because it is already in use, if `error` says so.
-pub fn taken_address(error: &str) -> Option<&str> {
-    let (_, rest) = error.split_once("cannot bind '")?;
-    let (address, why) = rest.split_once("': ")?;
-    why.starts_with("Address already in use").then_some(address)
-}
 
 /// The object in the fleet that caused Envoy's `error`.
 pub fn culprit(context: &ExplainContext<'_>, ir_key: &str, error: &str) -> Option<Culprit> {
@@ -424,13 +418,6 @@ spec:
                 ("field", "spec.accessLog[0].format", false)
             ]
         );
-    }
-
-    #[test]
-    fn taken_address_is_parsed_only_from_address_in_use_errors() {
-        let error = "Error adding/updating listener(s) l: cannot bind '0.0.0.0:10080': Address already in use\n";
-        assert_eq!(taken_address(error), Some("0.0.0.0:10080"));
-        assert_eq!(taken_address("cannot bind '0.0.0.0:80': Permission denied"), None);
     }
 
     #[test]

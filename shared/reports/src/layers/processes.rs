@@ -97,7 +97,7 @@ pub(super) fn restarts(infra: &InfraFacts, subject: &ReportedObject) -> Option<F
 
 #[cfg(test)]
 mod tests {
-    use gateway_evidence::processes::ProxyExit;
+    use gateway_envoy_process::exit::ProxyExit;
     use gateway_fixtures::checkout_route;
 
     use super::*;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{RawId, RawKind, RawObject};
+use gateway_documents::pointer::string_at;
 use gateway_ir::patch::PatchResult;
 use gateway_resources::Resources;
 use serde_json::Value;
@@ -123,12 +124,12 @@ impl PatchScope {
     }
 
     fn add_patch(&mut self, patch: &Value, fleet: &Fleet) {
-        let name = text_at(patch, "/name");
+        let name = string_at(patch, "/name");
         if adds_resource_or_host(patch) || name.starts_with(READY_LISTENER) {
             return;
         }
         let listeners = || fleet.gateways.iter().flat_map(|context| &context.listeners);
-        let message = text_at(patch, "/type").rsplit('.').next().unwrap_or_default();
+        let message = string_at(patch, "/type").rsplit('.').next().unwrap_or_default();
         if matches!(message, "Cluster" | "ClusterLoadAssignment") {
             self.clusters.insert(name.to_owned());
         } else if message == "Secret" {
@@ -166,14 +167,14 @@ fn targeted_gateways(policy: &RawObject, fleet: &Fleet) -> BTreeSet<ObjectKey> {
     let key = &policy.id.key;
     let mut attached = fleet.frame.envoy_patch_policies.iter().map(|attached| &attached.status);
     let is_attached = attached.any(|status| *status.namespace == *key.namespace && *status.name == *key.name);
-    let target = ObjectKey::new(&key.namespace, text_at(&policy.spec, "/targetRef/name"));
+    let target = ObjectKey::new(&key.namespace, string_at(&policy.spec, "/targetRef/name"));
     let gateways = fleet.gateways.iter().map(|context| context.gateway.key());
     gateways.filter(|gateway| is_attached || *gateway == target).collect()
 }
 
 /// Whether `patch` adds a whole resource or virtual host, which is part of no route.
 fn adds_resource_or_host(patch: &Value) -> bool {
-    if text_at(patch, "/operation/op") != "add" || !text_at(patch, "/operation/jsonPath").is_empty() {
+    if string_at(patch, "/operation/op") != "add" || !string_at(patch, "/operation/jsonPath").is_empty() {
         return false;
     }
     match patch.pointer("/operation/path").and_then(Value::as_str) {
@@ -203,9 +204,4 @@ fn has_certificate(listener: &ListenerContext, name: &str) -> bool {
         let namespace = reference.namespace.as_deref().unwrap_or(&listener.parent.key.namespace);
         name.split_once('/') == Some((namespace, &*reference.name))
     })
-}
-
-/// The string at `pointer`; empty if there is none.
-fn text_at<'v>(value: &'v Value, pointer: &str) -> &'v str {
-    value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }

@@ -2,7 +2,7 @@
 
 mod sources;
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::{ROUTE, Repository, SERVICE, joined, without_namespace, wrong_port};
 

@@ -1,6 +1,6 @@
 //! The settings of Argo CD sources and generators: each is applied as Argo CD does, or makes the result partial.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 use serde_json::json;
 
 use super::{URL, application, infra};

@@ -1,6 +1,6 @@
 //! Approximate Routes from the values of remote charts.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::argo::{application, infra};
 use super::charts::release;

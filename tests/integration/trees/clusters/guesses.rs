@@ -1,6 +1,6 @@
 //! How entry points are sorted into clusters, and which of them are only a guess.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use crate::trees::argo::{application, infra};
 use crate::trees::charts::write_chart;

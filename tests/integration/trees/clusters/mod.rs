@@ -2,7 +2,7 @@
 
 mod guesses;
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::{CLASS, GATEWAY, ROUTE, Repository, SERVICE, joined, wrong_port};
 

@@ -5,8 +5,8 @@ use std::io::{BufRead as _, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::certificates::TestCa;
-use kubectl_gateway::exit::Exit;
 use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
 
 use super::{CONTROLLER, convert, ingress};

@@ -1,6 +1,6 @@
 //! What `convert` reads from files and repositories, and what it says that it couldn't read.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 use serde_json::{Value, json};
 
 use super::{CONTROLLER, convert, ingress};

@@ -5,7 +5,7 @@ mod input;
 mod output;
 mod protections;
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use crate::plugin::run_plugin_utf8;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::{CONTROLLER, convert, ingress};
 use crate::trees::{Repository, joined};

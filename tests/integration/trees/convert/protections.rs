@@ -1,6 +1,6 @@
 //! Protections that a conversion must keep: forward authentication, and those in the values of charts.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::{CONTROLLER, convert, ingress};
 use crate::trees::{Repository, SERVICE, joined};

@@ -1,6 +1,6 @@
 //! What Flux fails on is an error, unless the files leave it open.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::{kustomization, shop, with_variable};
 use crate::trees::{ROUTE, Repository, SERVICE, joined};

@@ -6,9 +6,9 @@
 
 use std::fs::File;
 
+use gateway_plugin_input::exit::Exit;
 use gateway_tests::flux;
 use gateway_tests::rng::SeededRng;
-use kubectl_gateway::exit::Exit;
 use serde_json::{Value, json};
 
 use super::kustomization;

@@ -1,6 +1,6 @@
 //! Which source of Flux is this repository, which files it has, and the values of a HelmRelease.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use super::{kustomization, shop};
 use crate::trees::charts::write_chart;

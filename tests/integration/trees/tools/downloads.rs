@@ -7,7 +7,7 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 
 use gateway_api::names::hash;
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 use serde_json::json;
 
 use crate::trees::argo::infra;

@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::symlink;
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use crate::trees::argo::{application, infra};
 use crate::trees::charts::write_chart;

@@ -1,6 +1,6 @@
 //! What kustomize gets, and what its failures mean.
 
-use kubectl_gateway::exit::Exit;
+use gateway_plugin_input::exit::Exit;
 
 use crate::trees::charts::write_chart;
 use crate::trees::flux::kustomization;

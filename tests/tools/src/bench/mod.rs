@@ -11,7 +11,8 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, anyhow};
-use gateway_agent::translation::journal::Journal;
+use gateway_agent_controller::translation::observer::TranslationObserver as _;
+use gateway_agent_history::journal::Journal;
 use gateway_api::any_object::AnyObject;
 use gateway_api::config::Config;
 use gateway_pipeline::{self as pipeline, Cache, PipelineOutput};

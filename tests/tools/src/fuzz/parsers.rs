@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::ensure;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use gateway_agent::externals::discovery;
+use gateway_agent_controller::externals::discovery;
 use gateway_api::config::Config;
 use gateway_pipeline as pipeline;
 use gateway_resources::externals::Externals;

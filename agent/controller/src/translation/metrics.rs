@@ -1,0 +1,161 @@
+//! Metrics that are read from the latest translation at each scrape, so that they add no work to a translation.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+use gateway_agent_provider::LoadedObjects;
+use gateway_agent_support::metrics::{GaugeSample, Metrics};
+use gateway_agent_support::tls::server_config::first_expiry;
+use gateway_ir::xds::Xds;
+use gateway_translate::fleets::fleet::Fleet;
+use tokio::sync::watch;
+
+use super::LatestTranslation;
+
+/// The reasons of a listener's `ResolvedRefs` condition for a certificate that is expired, missing or malformed.
+const INVALID_CERTIFICATE: [&str; 2] = ["InvalidCertificateRef", "PartiallyInvalidCertificateRef"];
+
+/// The certificate of a fleet's listeners that expires first.
+struct EarliestExpiry {
+    /// The listeners that it was found in. Certificates are parsed again only when these change.
+    frame: Weak<Xds>,
+    /// Its expiry in Unix seconds, and its Secret.
+    found: Option<(i64, String)>,
+}
+
+impl EarliestExpiry {
+    fn find(frame: &Arc<Xds>) -> Self {
+        let http = frame.http.iter().filter_map(|listener| listener.tls.as_ref());
+        let tcp = frame.tcp.iter().filter_map(|listener| listener.tls.as_ref());
+        let certificates = http.chain(tcp).flat_map(|tls| &tls.certificates);
+        let found = certificates
+            .filter_map(|secret| Some((first_expiry(secret.certificate.as_slice())?, &secret.name)))
+            .min();
+        Self {
+            frame: Arc::downgrade(frame),
+            found: found.map(|(expiry, secret)| (expiry, secret.clone())),
+        }
+    }
+}
+
+/// Registers the metrics of the translation of `objects`.
+pub fn register(metrics: &Metrics, objects: watch::Receiver<Option<Arc<LoadedObjects>>>, latest: &LatestTranslation) {
+    let translated = latest.clone();
+    metrics.sample_depth(move || {
+        let Some(loaded) = objects.borrow().clone() else {
+            return false;
+        };
+        // The depth is 1 while the latest objects are not those of the latest translation.
+        match &*translated.borrow() {
+            Some(translated) => !Arc::ptr_eq(&translated.loaded, &loaded),
+            None => true,
+        }
+    });
+
+    let translated = latest.clone();
+    let known = Mutex::new(BTreeMap::new());
+    let help = "Unix time at which the first certificate of a fleet's listeners expires";
+    metrics.sample(
+        "gateway_listener_certificate_expiry_timestamp_seconds",
+        help,
+        move || {
+            let fleets = fleets(&translated);
+            let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
+            expiries(&fleets, &mut known)
+        },
+    );
+
+    let translated = latest.clone();
+    let help = "Listeners that refer to an expired, missing or malformed certificate";
+    metrics.sample("gateway_listeners_with_invalid_certificate", help, move || {
+        fleets(&translated)
+            .iter()
+            .map(|fleet| with_invalid_certificate(fleet))
+            .collect()
+    });
+}
+
+fn fleets(latest: &LatestTranslation) -> Vec<Arc<Fleet>> {
+    match &*latest.borrow() {
+        Some(translated) => translated.outcome.translation.fleets.values().cloned().collect(),
+        None => Vec::new(),
+    }
+}
+
+/// One series for each fleet that terminates TLS. `known` has the results of the previous scrape.
+fn expiries(fleets: &[Arc<Fleet>], known: &mut BTreeMap<Arc<str>, EarliestExpiry>) -> Vec<GaugeSample> {
+    let mut before = std::mem::take(known);
+    for fleet in fleets {
+        let earliest = match before.remove(&fleet.ir_key) {
+            Some(kept) if kept.frame.as_ptr() == Arc::as_ptr(&fleet.frame) => kept,
+            _ => EarliestExpiry::find(&fleet.frame),
+        };
+        known.insert(Arc::clone(&fleet.ir_key), earliest);
+    }
+
+    let mut samples = Vec::new();
+    for (ir_key, earliest) in known.iter() {
+        if let Some((expiry, secret)) = &earliest.found {
+            samples.push(
+                GaugeSample::new(*expiry as f64)
+                    .with("fleet", ir_key)
+                    .with("secret", secret),
+            );
+        }
+    }
+    samples
+}
+
+fn with_invalid_certificate(fleet: &Fleet) -> GaugeSample {
+    let listeners = fleet.gateways.iter().flat_map(|gateway| &gateway.listeners);
+    let invalid = listeners.filter(|listener| {
+        listener
+            .faults
+            .iter()
+            .any(|fault| INVALID_CERTIFICATE.contains(&fault.reason))
+    });
+    GaugeSample::new(invalid.count() as f64).with("fleet", &fleet.ir_key)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Instant;
+
+    use gateway_api::config::Config;
+    use gateway_pipeline as pipeline;
+
+    use super::*;
+    use crate::translation::PublishedTranslation;
+
+    #[test]
+    fn the_depth_is_1_until_the_latest_objects_are_translated() {
+        let metrics = Metrics::default();
+        let (provide, objects) = watch::channel(None);
+        let (publish, latest) = watch::channel(None);
+        register(&metrics, objects, &latest);
+        let depth = || {
+            let text = metrics.encode();
+            let line = text.lines().find(|line| line.starts_with("watchable_depth{")).unwrap();
+            line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()
+        };
+        assert_eq!(depth(), 0.0);
+        let loaded = Arc::new(LoadedObjects::default());
+        provide.send_replace(Some(Arc::clone(&loaded)));
+        assert_eq!(depth(), 1.0);
+        let outcome = Arc::new(pipeline::run(
+            &loaded.resources,
+            &Config::default(),
+            &mut pipeline::Cache::default(),
+        ));
+        publish.send_replace(Some(Arc::new(PublishedTranslation {
+            outcome,
+            loaded,
+            at: Instant::now(),
+            trace: gateway_agent_support::telemetry::trace::Trace::default(),
+            verdicts: 0,
+        })));
+        assert_eq!(depth(), 0.0);
+        provide.send_replace(Some(Arc::default()));
+        assert_eq!(depth(), 1.0);
+    }
+}

@@ -1,0 +1,11 @@
+//! Gathers evidence, answers queries, and reports problems. The crates that serve don't know it.
+
+pub mod access;
+pub mod attribution;
+pub mod authentication;
+pub mod dashboard;
+pub mod events;
+pub mod evidence;
+pub mod paging;
+pub mod query_service;
+pub mod unprotected;

@@ -1,0 +1,779 @@
+//! The API for the kubectl plugin: queries about the latest translation and its state on the proxies.
+
+use std::collections::BTreeSet;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use gateway_agent_controller::translation::{LatestTranslation, PublishedTranslation};
+use gateway_agent_history::journal::Journal;
+use gateway_agent_provider::LoadedObjects;
+use gateway_agent_xds::cache::SnapshotCache;
+use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::live::LiveEvidence;
+use gateway_findings::extension_kind::{EXTENSION, parse_type_and_name};
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_findings::report::{API_VERSION, ReportedObject};
+use gateway_graph::{Graph, ReadableObjects, Selection, graph};
+use gateway_inspect::journey::Journey;
+use gateway_proto::v1::agent_server::{Agent, AgentServer};
+use gateway_proto::v1::{
+    ClientTls, ConnectedProxy, ConnectedRequest, ConnectedResponse, DumpRequest, DumpedResource, ExplainRequest,
+    ExplainResponse, GraphRequest, GraphResponse, JourneyRequest, JourneyResponse, PreviewRequest, PreviewResponse,
+    ProxiesRequest, ProxiesResponse, SendRequest, StatusRequest, StatusResponse, Target, TraceRequest, TraceResponse,
+    VersionRequest, VersionResponse,
+};
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::evidence_scope::{self as concern, ClusterSelection, EvidenceScope};
+use gateway_reports::facts::sources::Sources;
+use gateway_reports::facts::visibility::VisibleObjects;
+use gateway_reports::filter::{Filter, LabelTerm};
+use gateway_reports::{explain, proxies, resolve, status};
+use gateway_trace::live::{LiveProbe, ProbeResult};
+use gateway_trace::report::Trace;
+use gateway_trace::request::Request as TracedRequest;
+use gateway_trace::{AmbiguousGateway, gateways_to_tell_by_address, live, predict, trace};
+use gateway_xds::message::json::to_json;
+use gateway_xds::table::{Resource, ResourceType};
+use tokio::task::JoinError;
+use tokio_stream::Stream;
+use tonic::{Request, Response, Status};
+
+use crate::access::authorization::RbacPermission;
+use crate::access::{Access, Requester, fleets, listing, suggestions, tracing};
+use crate::evidence::EvidenceSources;
+use crate::evidence::live::ProbeClient;
+use crate::evidence::write_time::WriteTimeSource;
+use crate::query_service::freshness::FreshnessCheck;
+use crate::query_service::kept_expressions::KeptExpressions;
+use crate::query_service::preview::Previewer;
+use crate::query_service::trace_request::{TraceQuery, probe_timeout};
+
+/// The maximum request size in bytes. Some requests contain manifests.
+pub(super) const REQUEST_LIMIT: usize = 32 << 20;
+
+/// How long a request waits for the agent's first translation before it fails. In a cluster the agent has to list every
+/// kind first.
+const FIRST_TRANSLATION_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The service.
+#[derive(Clone, Debug)]
+pub struct ExplainService {
+    /// The last translation.
+    pub latest: LatestTranslation,
+    /// The sources of live evidence about it.
+    pub evidence: EvidenceSources,
+    /// When the agent saw and processed each change.
+    pub journal: Journal,
+    /// Looks up when objects were written.
+    pub write_times: WriteTimeSource,
+    /// Compares the translation with the current objects.
+    pub freshness: FreshnessCheck,
+    /// Previews the effect of manifests.
+    pub previews: Previewer,
+    /// The configuration file that the agent runs with.
+    pub configuration: Arc<EnvoyGateway>,
+    /// The extension server kinds.
+    pub extensions: Arc<[GroupVersionKind]>,
+    /// The compiled regular expressions of recent traces.
+    pub expressions: KeptExpressions,
+    /// Access control.
+    pub access: Access,
+}
+
+/// A point-in-time view of all inputs to a response.
+struct ResponseInputs {
+    translated: Arc<PublishedTranslation>,
+    sources: Sources,
+    live: LiveEvidence,
+}
+
+impl ResponseInputs {
+    fn context(&self) -> ExplainContext<'_> {
+        ExplainContext::new(&self.translated.outcome, &self.sources, Some(&self.live))
+    }
+}
+
+impl ExplainService {
+    /// The service as a tonic server.
+    pub fn into_server(self) -> AgentServer<Self> {
+        AgentServer::new(self).max_decoding_message_size(REQUEST_LIMIT)
+    }
+
+    /// Authenticates `request`, and returns its sender and message.
+    pub(super) async fn receive<T>(&self, request: Request<T>) -> Result<(Requester, T), Status> {
+        let (metadata, extensions, message) = request.into_parts();
+        Ok((self.access.authenticate(&metadata, &extensions).await?, message))
+    }
+
+    /// The latest translation. Waits for the first one if the agent has just started.
+    pub(crate) async fn translated(&self) -> Result<Arc<PublishedTranslation>, Status> {
+        let mut latest = self.latest.clone();
+        let first = tokio::time::timeout(FIRST_TRANSLATION_TIMEOUT, latest.wait_for(Option::is_some)).await;
+        if let Ok(Ok(current)) = first
+            && let Some(translated) = current.as_ref()
+        {
+            return Ok(Arc::clone(translated));
+        }
+        Err(Status::unavailable(
+            "the agent has not finished its first translation; try again in a moment",
+        ))
+    }
+
+    /// Builds a response on a blocking thread, since that may be slow with many objects. Live evidence is only gathered
+    /// for `concern`.
+    async fn respond<T: Send + 'static>(
+        &self,
+        translated: Arc<PublishedTranslation>,
+        concern: EvidenceScope,
+        nameable: VisibleObjects,
+        make: impl FnOnce(&ExplainContext<'_>) -> Result<T, Status> + Send + 'static,
+    ) -> Result<T, Status> {
+        self.respond_for(&[], translated, concern, nameable, make).await
+    }
+
+    /// Like `respond`, and only gathers the recent requests of `objects`. It also checks which of them have a stale
+    /// status.
+    async fn respond_for<T: Send + 'static>(
+        &self,
+        objects: &[(ExplainKind, ObjectKey)],
+        translated: Arc<PublishedTranslation>,
+        concern: EvidenceScope,
+        nameable: VisibleObjects,
+        make: impl FnOnce(&ExplainContext<'_>) -> Result<T, Status> + Send + 'static,
+    ) -> Result<T, Status> {
+        // Runs concurrently with the queries to the proxies.
+        let loaded = Arc::clone(&translated.loaded);
+        let sources = tokio::task::spawn_blocking(move || sources(&loaded));
+        let resolved: Vec<_> = with_explain_context(&translated, |context| {
+            objects
+                .iter()
+                .map(|(kind, key)| (*kind, resolve(context, *kind, key)))
+                .collect()
+        });
+        let mut scope = concern::requests(&concern, &resolved);
+        with_explain_context(&translated, |context| {
+            concern::add_sharing_routes(context, &concern, &mut scope)
+        });
+        let mut live = self.evidence.gather(&translated.outcome, &concern, &scope).await;
+        live.stale = self.write_times.stale(&translated.outcome, &self.journal, objects);
+
+        let sources = sources.await.map_err(internal_error)?;
+        let inputs = ResponseInputs {
+            translated,
+            sources,
+            live,
+        };
+        tokio::task::spawn_blocking(move || make(&inputs.context().with_visibility(nameable)))
+            .await
+            .map_err(internal_error)?
+    }
+
+    /// Traces a request and stores its Gateway in `wanted`. `results` are those of sending it, if it was sent. The
+    /// trace is not yet redacted for `requester`.
+    async fn trace_request(
+        &self,
+        requester: &Requester,
+        query: &mut TraceQuery,
+        results: Vec<ProbeResult>,
+    ) -> Result<Trace, Status> {
+        let translated = self.translated().await?;
+        let prediction = with_explain_context(&translated, |context| {
+            self.expressions.lend(&context.traces.expressions, || {
+                predict_without_addresses(context, query)
+            })
+        });
+        let prediction = match prediction {
+            Ok(prediction) => prediction,
+            Err(ambiguous) => {
+                self.resolve_by_address(requester, &translated, &query.request, ambiguous)
+                    .await?
+            }
+        };
+        if let Some(gateway) = &prediction.gateway {
+            query.gateway = Some(ObjectKey::new(&gateway.namespace, &gateway.name));
+        }
+
+        // Only query the fleets that serve the matching Route, and only for its clusters.
+        let mut routes = Vec::new();
+        if let Some(winner) = prediction.winner()
+            && let Some(route) = &winner.object
+        {
+            routes.extend(kind_and_key(route));
+        }
+        let nameable = suggestions::nameable(requester, &queries_for(&routes)).await?;
+        let mut concern = evidence_scope(&translated, routes.clone());
+        if !prediction.fleet.is_empty() {
+            concern
+                .entry(prediction.fleet.into())
+                .or_insert(ClusterSelection::Named(BTreeSet::new()));
+        }
+
+        let TraceQuery { request, gateway } = query.clone();
+        let expressions = self.expressions.clone();
+        self.respond_for(&routes, translated, concern, nameable, move |context| {
+            let trace = expressions
+                .lend(&context.traces.expressions, || {
+                    trace(context, &request, gateway.as_ref())
+                })
+                .map_err(|_| Status::unavailable("the Gateways changed during the trace; try again"))?;
+            if results.is_empty() {
+                return Ok(trace);
+            }
+            Ok(live::with_probe_results(context, gateway.as_ref(), trace, &results))
+        })
+        .await
+    }
+
+    /// Traces a request that could go to several Gateways, using their addresses to pick one.
+    async fn resolve_by_address(
+        &self,
+        requester: &Requester,
+        translated: &Arc<PublishedTranslation>,
+        request: &TracedRequest,
+        AmbiguousGateway(gateways): AmbiguousGateway,
+    ) -> Result<Trace, Status> {
+        let gateways = gateways.into_iter().map(|gateway| (ExplainKind::Gateway, gateway));
+        let mut concern = evidence_scope(translated, gateways);
+        skip_proxy_queries(&mut concern);
+
+        let request = request.clone();
+        let expressions = self.expressions.clone();
+        let prediction = self.respond(
+            Arc::clone(translated),
+            concern,
+            VisibleObjects::Everything,
+            move |context| Ok(expressions.lend(&context.traces.expressions, || predict(context, &request, None))),
+        );
+        match prediction.await? {
+            Ok(prediction) => Ok(prediction),
+            Err(ambiguous) => Err(tracing::ambiguous_gateway_error(&ambiguous, requester).await?),
+        }
+    }
+
+    /// Sends the request of `query` through one proxy or all. The inner error says why it couldn't be sent.
+    async fn send_through_proxies(
+        &self,
+        query: &TraceQuery,
+        tls: Option<ClientTls>,
+        timeout: Duration,
+        all_proxies: bool,
+    ) -> Result<Result<Vec<ProbeResult>, String>, Status> {
+        let TraceQuery { request, gateway } = query;
+        let translated = self.translated().await?;
+        let target = match with_explain_context(&translated, |context| live::target(context, request, gateway.as_ref()))
+        {
+            Ok(target) => target,
+            Err(why) => return Ok(Err(why)),
+        };
+
+        // An older plugin sends no TLS settings. It only probes HTTP, and doesn't expect the chain to be verified.
+        if tls.is_none() && target.probe != LiveProbe::Request {
+            return Ok(Err(format!(
+                "port {} doesn't serve HTTP; upgrade the plugin to probe it",
+                request.port
+            )));
+        }
+        let tls = tls.unwrap_or(ClientTls {
+            insecure: true,
+            ..ClientTls::default()
+        });
+
+        let client = ProbeClient::new(request, &tls, timeout).map_err(Status::invalid_argument)?;
+        Ok(self
+            .evidence
+            .send(&translated.outcome, &target, &client, all_proxies)
+            .await)
+    }
+}
+
+#[tonic::async_trait]
+impl Agent for ExplainService {
+    async fn explain(&self, request: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {
+        let (requester, message) = self.receive(request).await?;
+        let ExplainRequest {
+            targets,
+            all,
+            check_freshness,
+        } = message;
+        let mut questions = Vec::new();
+        for target in &targets {
+            questions.push(object_query(target, all, &self.extensions)?);
+        }
+
+        for ExplainQuery { kind, key, all: _ } in &questions {
+            requester
+                .require(&RbacPermission::get(*kind, &key.namespace, &key.name))
+                .await?;
+        }
+        let nameable = suggestions::nameable(&requester, &questions).await?;
+
+        // An empty reason says that the translation is current.
+        let mut behind = None;
+        if check_freshness {
+            let reason = self.freshness.lag_reason(&self.latest, &questions).await;
+            behind = Some(reason.unwrap_or_default());
+        }
+
+        let translated = self.translated().await?;
+        let concern = with_explain_context(&translated, |context| concern::of_questions(context, &questions));
+        let objects: Vec<_> = questions
+            .iter()
+            .map(|question| (question.kind, question.key.clone()))
+            .collect();
+        let reports = self.respond_for(&objects, translated, concern, nameable, move |context| {
+            let reports = questions.iter().map(|question| json(&explain(question, context)));
+            reports.collect::<Result<_, _>>()
+        });
+        Ok(Response::new(ExplainResponse {
+            reports: reports.await?,
+            behind,
+        }))
+    }
+
+    async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
+        let (requester, message) = self.receive(request).await?;
+        let StatusRequest {
+            targets,
+            namespace,
+            selector,
+            at_once,
+        } = message;
+        let filter = list_filter(&targets, namespace, &selector, &self.extensions)?;
+
+        let translated = self.translated().await?;
+        let objects = with_explain_context(&translated, |context| concern::objects(context, &filter));
+        let objects = listing::readable(objects, &filter, &requester).await?;
+        let nameable = nameable_in_rows(&requester, &objects).await?;
+        let mut concern = evidence_scope(&translated, objects.iter().cloned());
+        if at_once {
+            skip_proxy_queries(&mut concern);
+        }
+
+        let row_filter = filter.clone();
+        let list = self.respond_for(&objects, translated, concern, nameable, move |context| {
+            Ok(status::status(context, &row_filter))
+        });
+        let mut list = list.await?;
+        listing::remove_unreadable(&mut list, &filter, &self.extensions, &requester).await?;
+        Ok(Response::new(StatusResponse { list: json(&list)? }))
+    }
+
+    async fn graph(&self, request: Request<GraphRequest>) -> Result<Response<GraphResponse>, Status> {
+        let (requester, message) = self.receive(request).await?;
+        let GraphRequest {
+            targets,
+            namespace,
+            limit,
+            selector,
+        } = message;
+        let filter = list_filter(&targets, namespace, &selector, &self.extensions)?;
+        let limit = match usize::try_from(limit) {
+            Ok(0) | Err(_) => usize::MAX,
+            Ok(limit) => limit,
+        };
+
+        let translated = self.translated().await?;
+        let readable = match &requester {
+            Requester::Anonymous { keys: _ } => ReadableObjects::Everything,
+            Requester::Authenticated { .. } => {
+                let objects =
+                    with_explain_context(&translated, |context| concern::objects(context, &Filter::default()));
+                let readable = listing::readable(objects, &filter, &requester).await?;
+                ReadableObjects::Only(readable.into_iter().collect())
+            }
+        };
+        let hidden = listing::omission_notes(&filter, &self.extensions, &requester).await?;
+
+        let selection = with_explain_context(&translated, |context| Selection::new(context, &filter, readable));
+        let concern = evidence_scope(&translated, selection.objects());
+        let graph = self.respond(translated, concern, VisibleObjects::Everything, move |context| {
+            Ok(graph(context, &selection, limit))
+        });
+        let graph = Graph { hidden, ..graph.await? };
+        Ok(Response::new(GraphResponse { graph: json(&graph)? }))
+    }
+
+    async fn trace(&self, request: Request<TraceRequest>) -> Result<Response<TraceResponse>, Status> {
+        let (requester, message) = self.receive(request).await?;
+        let mut query = TraceQuery::read(message)?;
+        let trace = self.trace_request(&requester, &mut query, Vec::new()).await?;
+        let trace = tracing::redact(trace, &requester).await?;
+        Ok(Response::new(TraceResponse { trace: json(&trace)? }))
+    }
+
+    async fn send(&self, request: Request<SendRequest>) -> Result<Response<TraceResponse>, Status> {
+        let (requester, message) = self.receive(request).await?;
+        let SendRequest {
+            trace,
+            all_proxies,
+            milliseconds,
+            tls,
+        } = message;
+        let mut query = TraceQuery::read(trace.unwrap_or_default())?;
+        query.request.client_certificate = tls.as_ref().is_some_and(|tls| !tls.certificate.is_empty());
+
+        let prediction = self.trace_request(&requester, &mut query, Vec::new()).await?;
+        tracing::may_send(&prediction, &requester).await?;
+
+        let sent = self
+            .send_through_proxies(&query, tls, probe_timeout(milliseconds), all_proxies)
+            .await?;
+        let trace = match sent {
+            // The second trace has evidence that includes this request.
+            Ok(results) => self.trace_request(&requester, &mut query, results).await?,
+            Err(why) => Trace {
+                unsent: Some(why),
+                ..prediction
+            },
+        };
+        let trace = tracing::redact(trace, &requester).await?;
+        Ok(Response::new(TraceResponse { trace: json(&trace)? }))
+    }
+
+    async fn journey(&self, request: Request<JourneyRequest>) -> Result<Response<JourneyResponse>, Status> {
+        let (requester, JourneyRequest { target }) = self.receive(request).await?;
+        let ExplainQuery { kind, key, all: _ } = object_query(&target.unwrap_or_default(), false, &[])?;
+        requester
+            .require(&RbacPermission::get(kind, &key.namespace, &key.name))
+            .await?;
+
+        let translated = self.translated().await?;
+        let key = with_explain_context(&translated, |context| resolve(context, kind, &key));
+        let mut concern = evidence_scope(&translated, [(kind, key.clone())]);
+        let fleets: Vec<Arc<str>> = concern.keys().cloned().collect();
+        let (since, mut changes) = self.journal.history(kind, &key, &fleets);
+        if changes.is_empty() && translated.outcome.resources.get(kind.kind(), &key).is_none() {
+            return Err(Status::not_found(format!("{} {key} not found", kind.kind())));
+        }
+
+        // The newest change is the first.
+        if changes.first().is_some_and(|newest| !newest.publications.is_empty()) {
+            skip_clusters_of_gateways(&mut concern);
+        } else {
+            skip_proxy_queries(&mut concern);
+        }
+        if let Some(newest) = changes.first_mut()
+            && !newest.removal
+        {
+            newest.written = self.write_times.write_time(&translated.loaded, kind, &key).await;
+        }
+
+        let journey = self.respond(
+            translated,
+            concern.clone(),
+            VisibleObjects::Everything,
+            move |context| {
+                let no_evidence = LiveEvidence::default();
+                let live = context.live.unwrap_or(&no_evidence);
+                Ok(Journey::new(
+                    context.subject_of(kind, &key),
+                    since,
+                    &changes,
+                    live,
+                    &concern,
+                ))
+            },
+        );
+        Ok(Response::new(JourneyResponse {
+            journey: json(&journey.await?)?,
+        }))
+    }
+
+    async fn preview(&self, request: Request<PreviewRequest>) -> Result<Response<PreviewResponse>, Status> {
+        let (requester, PreviewRequest { objects }) = self.receive(request).await?;
+        let translated = self.translated().await?;
+        let preview = self.previews.preview(&translated, &objects, &requester).await?;
+        Ok(Response::new(PreviewResponse {
+            preview: json(&preview)?,
+        }))
+    }
+
+    async fn proxies(&self, request: Request<ProxiesRequest>) -> Result<Response<ProxiesResponse>, Status> {
+        let (requester, ProxiesRequest { gateway, selector }) = self.receive(request).await?;
+        let gateways = proxies::GatewaySelector::read(&gateway, &selector).map_err(Status::invalid_argument)?;
+        if let Some(gateway) = gateways.named() {
+            let get = RbacPermission::get(ExplainKind::Gateway, &gateway.namespace, &gateway.name);
+            requester.require(&get).await?;
+        }
+
+        let translated = self.translated().await?;
+        let fleets = with_explain_context(&translated, |context| gateways.fleets(context));
+        // Warming resources are reported even if no cluster is named.
+        let mut concern = EvidenceScope::new();
+        for ir_key in fleets::readable(fleets, &requester).await? {
+            concern.insert(ir_key, ClusterSelection::Named(BTreeSet::new()));
+        }
+
+        let ir_keys: Vec<Arc<str>> = concern.keys().cloned().collect();
+        let list = self.respond(translated, concern, VisibleObjects::Everything, move |context| {
+            Ok(proxies::proxies(context, &ir_keys))
+        });
+        let list = fleets::redact(list.await?, gateways.named().is_some(), &requester).await?;
+        Ok(Response::new(ProxiesResponse { list: json(&list)? }))
+    }
+
+    async fn connected(&self, request: Request<ConnectedRequest>) -> Result<Response<ConnectedResponse>, Status> {
+        let (
+            requester,
+            ConnectedRequest {
+                requests_of,
+                wanted_sampling,
+                awaited_rate_limit_rules,
+            },
+        ) = self.receive(request).await?;
+        if !self.access.is_agent(&requester).await? {
+            return Err(Status::permission_denied(
+                "only agents of this control plane are allowed to query connected proxies",
+            ));
+        }
+        if let Some(log) = &self.evidence.request_log {
+            log.rates
+                .receive_wishes(&wanted_sampling, std::time::Instant::now())
+                .map_err(|error| Status::invalid_argument(format!("wanted_sampling is invalid: {error}")))?;
+        }
+        let rate_limits = match &self.evidence.rate_limits {
+            Some(status) => status.response_for_peer(&awaited_rate_limit_rules).await,
+            None => ConnectedResponse::default(),
+        };
+        if !awaited_rate_limit_rules.is_empty() {
+            return Ok(Response::new(rate_limits));
+        }
+
+        let mut proxies = Vec::new();
+        for (ir_key, proxy) in self.evidence.connected() {
+            proxies.push(ConnectedProxy {
+                ir_key: ir_key.to_string(),
+                facts: json(&proxy)?,
+            });
+        }
+        let (requests, history) = self
+            .evidence
+            .traffic_for_peer(&requests_of)
+            .await
+            .map_err(|error| Status::invalid_argument(format!("can't parse the scope of the requests: {error}")))?;
+        Ok(Response::new(ConnectedResponse {
+            proxies,
+            requests,
+            history,
+            ..rate_limits
+        }))
+    }
+
+    type DumpStream = Pin<Box<dyn Stream<Item = Result<DumpedResource, Status>> + Send>>;
+
+    async fn dump(&self, request: Request<DumpRequest>) -> Result<Response<Self::DumpStream>, Status> {
+        let (requester, DumpRequest { ir_key, type_urls }) = self.receive(request).await?;
+        requester.require(&RbacPermission::list_all_secrets()).await?;
+        let kinds = resource_types(&type_urls)?;
+
+        let cache = self.evidence.cache.clone();
+        let mut keys = cache.keys();
+        if !ir_key.is_empty() {
+            keys.retain(|key| **key == *ir_key);
+            if keys.is_empty() {
+                return Err(Status::not_found(format!("fleet {ir_key} not found")));
+            }
+        }
+
+        // Each fleet is encoded only when the stream reaches it.
+        let resources = keys.into_iter().flat_map(move |key| dump_fleet(&cache, &key, &kinds));
+        Ok(Response::new(Box::pin(tokio_stream::iter(resources))))
+    }
+
+    async fn version(&self, _: Request<VersionRequest>) -> Result<Response<VersionResponse>, Status> {
+        Ok(Response::new(VersionResponse {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            api_version: API_VERSION.to_owned(),
+        }))
+    }
+}
+
+/// Calls `read` with the facts of a translation alone, without sources or live evidence.
+pub(crate) fn with_explain_context<T>(
+    translated: &PublishedTranslation,
+    read: impl FnOnce(&ExplainContext<'_>) -> T,
+) -> T {
+    read(&ExplainContext::new(&translated.outcome, &Sources::default(), None))
+}
+
+/// The fleets that serve `objects`, each with the clusters that belong to them.
+pub(super) fn evidence_scope(
+    translated: &PublishedTranslation,
+    objects: impl IntoIterator<Item = (ExplainKind, ObjectKey)>,
+) -> EvidenceScope {
+    with_explain_context(translated, |context| concern::of_objects(context, objects))
+}
+
+/// Limits `concern` to what the agent knows without querying a proxy.
+fn skip_proxy_queries(concern: &mut EvidenceScope) {
+    for clusters in concern.values_mut() {
+        *clusters = ClusterSelection::Unasked;
+    }
+}
+
+/// Limits `concern` to the listeners where it covers a whole Gateway, and so all its clusters.
+fn skip_clusters_of_gateways(concern: &mut EvidenceScope) {
+    for clusters in concern.values_mut() {
+        if *clusters == ClusterSelection::All {
+            *clusters = ClusterSelection::Named(BTreeSet::new());
+        }
+    }
+}
+
+/// Traces `query` through the translation alone. It fails if only the Gateways' addresses can decide between them.
+fn predict_without_addresses(context: &ExplainContext<'_>, query: &TraceQuery) -> Result<Trace, AmbiguousGateway> {
+    let TraceQuery { request, gateway } = query;
+    if gateway.is_none()
+        && let Some(ambiguous) = gateways_to_tell_by_address(context, request)
+    {
+        return Err(ambiguous);
+    }
+    predict(context, request, gateway.as_ref())
+}
+
+/// The identity of `object`, if its kind can be explained.
+fn kind_and_key(object: &ReportedObject) -> Option<(ExplainKind, ObjectKey)> {
+    let kind = ExplainKind::parse(&object.kind)?;
+    Some((kind, ObjectKey::new(&object.namespace, &object.name)))
+}
+
+fn queries_for(objects: &[(ExplainKind, ObjectKey)]) -> Vec<ExplainQuery> {
+    objects
+        .iter()
+        .map(|(kind, key)| ExplainQuery {
+            kind: *kind,
+            key: key.clone(),
+            all: false,
+        })
+        .collect()
+}
+
+/// The objects that the status rows of `objects` may name for `requester`. Only the row of a referenced object, or of an
+/// extension server kind, names others: those that refer to it.
+async fn nameable_in_rows(
+    requester: &Requester,
+    objects: &[(ExplainKind, ObjectKey)],
+) -> Result<VisibleObjects, Status> {
+    let mut referenced = queries_for(objects);
+    referenced.retain(|query| matches!(query.kind, ExplainKind::Used(_)) || query.kind == EXTENSION);
+    if referenced.is_empty() {
+        return Ok(VisibleObjects::Everything);
+    }
+    suggestions::nameable(requester, &referenced).await
+}
+
+/// The resource types with these URLs; all types if there are none.
+fn resource_types(type_urls: &[String]) -> Result<Vec<ResourceType>, Status> {
+    if type_urls.is_empty() {
+        return Ok(ResourceType::ALL.to_vec());
+    }
+    let mut kinds = Vec::new();
+    for url in type_urls {
+        let Some(kind) = ResourceType::from_type_url(url) else {
+            return Err(Status::invalid_argument(format!("unsupported resource type {url}")));
+        };
+        kinds.push(kind);
+    }
+    Ok(kinds)
+}
+
+/// The resources of these `kinds` that a fleet is served; none if it has been removed meanwhile.
+fn dump_fleet(cache: &SnapshotCache, ir_key: &str, kinds: &[ResourceType]) -> Vec<Result<DumpedResource, Status>> {
+    let Some(snapshot) = cache.get(ir_key) else {
+        return Vec::new();
+    };
+    let mut dumped = Vec::new();
+    for &kind in kinds {
+        for resource in snapshot.annotated().of(kind).iter() {
+            dumped.push(dump_resource(ir_key, kind, resource));
+        }
+    }
+    dumped
+}
+
+fn dump_resource(ir_key: &str, kind: ResourceType, resource: &Resource) -> Result<DumpedResource, Status> {
+    let document = to_json(kind, resource).map_err(|error| Status::internal(error.to_string()))?;
+    Ok(DumpedResource {
+        ir_key: ir_key.to_owned(),
+        type_url: kind.type_url().to_owned(),
+        name: resource.name.to_string(),
+        version: resource.version_info(),
+        json: json(&document)?,
+    })
+}
+
+/// The status for a task that has panicked.
+fn internal_error(error: JoinError) -> Status {
+    Status::internal(format!("internal error while handling the request: {error}"))
+}
+
+/// The filter of a list request. `extensions` are the extension server kinds.
+fn list_filter(
+    targets: &[Target],
+    namespace: Option<String>,
+    selector: &str,
+    extensions: &[GroupVersionKind],
+) -> Result<Filter, Status> {
+    let labels = LabelTerm::parse_all(selector).map_err(Status::invalid_argument)?;
+    let objects = targets
+        .iter()
+        .map(|target| parse_type_and_name(&target.kind, target.name.as_deref()))
+        .collect();
+    Filter {
+        objects,
+        namespace,
+        labels,
+    }
+    .resolve_extension_kinds(extensions)
+    .map_err(Status::invalid_argument)
+}
+
+/// The query for one object. `extensions` are the extension server kinds that may be queried.
+pub(super) fn object_query(
+    target: &Target,
+    all: bool,
+    extensions: &[GroupVersionKind],
+) -> Result<ExplainQuery, Status> {
+    let name = target.name.as_deref().filter(|name| !name.is_empty());
+    let name = name.ok_or_else(|| Status::invalid_argument(format!("the name of the {} is required", target.kind)))?;
+    let (kind, name) = parse_type_and_name(&target.kind, Some(name));
+    let key = ObjectKey::new(&target.namespace, &name.unwrap_or_default());
+    ExplainQuery { kind, key, all }
+        .resolve_extension_kind(extensions)
+        .map_err(Status::invalid_argument)
+}
+
+/// The file and line of each object, for explanations to quote.
+fn sources(loaded: &LoadedObjects) -> Sources {
+    let LoadedObjects {
+        resources: _,
+        origins,
+        errors,
+        warnings,
+        managers: _,
+        earlier: _,
+        complete: _,
+    } = loaded;
+    let mut sources = Sources {
+        faults: errors.to_vec(),
+        warnings: warnings.to_vec(),
+        ..Sources::default()
+    };
+    for ((kind, key), origin) in origins.iter() {
+        let object = ((*kind).to_owned(), key.clone());
+        if origin.is_kept {
+            sources.kept.insert(object.clone());
+        }
+        sources
+            .origins
+            .insert(object, format!("{}:{}", origin.file, origin.line));
+    }
+    sources
+}
+
+pub(super) fn json(value: &impl serde::Serialize) -> Result<Vec<u8>, Status> {
+    serde_json::to_vec(value).map_err(|error| Status::internal(format!("can't serialize the response: {error}")))
+}

@@ -1,0 +1,112 @@
+//! Previews the effect of manifests in a separate translation that isn't served, for callers who may apply them.
+
+use std::fmt;
+use std::sync::Arc;
+
+use gateway_agent_controller::translation::{PublishedTranslation, SharedCache};
+use gateway_agent_provider::kube::unread_secrets;
+use gateway_api::any_object::AnyObject;
+use gateway_api::config::Config;
+use gateway_api::kinds::ObjectKind;
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_preview::preview_with;
+use gateway_preview::report::Preview;
+use gateway_resources::decode;
+use kube::Client;
+use serde_json::Value;
+use tokio::sync::Semaphore;
+use tonic::Status;
+
+use crate::access::{Requester, previewing, suggestions};
+
+/// Makes previews, one at a time: each may need a full translation.
+#[derive(Clone)]
+pub struct Previewer {
+    config: Arc<Config>,
+    cache: SharedCache,
+    /// Fetches Secrets that no object refers to yet; `None` outside a cluster.
+    client: Option<Client>,
+    permits: Arc<Semaphore>,
+}
+
+impl fmt::Debug for Previewer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Previews").finish_non_exhaustive()
+    }
+}
+
+impl Previewer {
+    /// Previews of an agent that translates with `config` and `cache`.
+    pub fn new(config: Arc<Config>, cache: SharedCache, client: Option<Client>) -> Self {
+        Self {
+            config,
+            cache,
+            client,
+            permits: Arc::new(Semaphore::new(1)),
+        }
+    }
+
+    /// The effect of applying `objects` (each in JSON), redacted for `requester`.
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` when one can't be decoded, `PERMISSION_DENIED` when the requester may not apply one,
+    /// `UNAVAILABLE` when a Secret that they refer to can't be read.
+    pub async fn preview(
+        &self,
+        translated: &PublishedTranslation,
+        objects: &[Vec<u8>],
+        requester: &Requester,
+    ) -> Result<Preview, Status> {
+        let objects = objects
+            .iter()
+            .map(|object| decode_object(object))
+            .collect::<Result<Vec<_>, _>>()?;
+        previewing::may_apply(&objects, requester).await?;
+        let nameable = suggestions::nameable(requester, &queries_for(&objects)).await?;
+
+        let mut before = translated.outcome.resources.clone();
+        if let Some(client) = &self.client {
+            let secrets = unread_secrets(client, &objects, &before)
+                .await
+                .map_err(Status::unavailable)?;
+            for secret in secrets {
+                before.insert(secret);
+            }
+        }
+
+        let Ok(_permit) = self.permits.acquire().await else {
+            return Err(Status::unavailable("the agent is stopping"));
+        };
+        let config = Arc::clone(&self.config);
+        let cache = self.cache.clone();
+        let translate = move || preview_with(cache.copy(), &before, &objects, &config, &nameable);
+        let preview = tokio::task::spawn_blocking(translate)
+            .await
+            .map_err(|error| Status::internal(format!("internal error while handling the request: {error}")))?;
+        previewing::redact(preview, requester).await
+    }
+}
+
+/// A query for each of the `objects` whose kind can be explained.
+fn queries_for(objects: &[AnyObject]) -> Vec<ExplainQuery> {
+    let mut queries = Vec::new();
+    for object in objects {
+        if let Some(kind) = ExplainKind::of(object.row()) {
+            queries.push(ExplainQuery {
+                kind,
+                key: object.key(),
+                all: true,
+            });
+        }
+    }
+    queries
+}
+
+/// Decodes one object.
+fn decode_object(json: &[u8]) -> Result<AnyObject, Status> {
+    let wrong = |why: &dyn fmt::Display| Status::invalid_argument(format!("can't parse an object: {why}"));
+    let object: Value = serde_json::from_slice(json).map_err(|error| wrong(&error))?;
+    let name = object.get("kind").and_then(Value::as_str).unwrap_or_default();
+    let kind = ObjectKind::named(name).ok_or_else(|| wrong(&format!("unsupported kind {name:?}")))?;
+    decode::object(kind, &object).map_err(|fault| wrong(&format!("{name}: {}: {}", fault.path, fault.message)))
+}

@@ -1,0 +1,781 @@
+//! The traffic of all fleets. Each fleet has its own lock, so that a busy one doesn't hold up the others.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant, SystemTime};
+
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::Object as _;
+use gateway_evidence::history::{EventDetail, FORMAT, HISTORY_SECONDS, HistoryEvent};
+use gateway_evidence::requests::{RecentRequests, RequestScope, RuleId};
+use gateway_xds::request_log::{COMPLETE_REQUESTS, OTHERS};
+
+pub use super::fleet_traffic::LogEntry;
+use super::fleet_traffic::{FleetTraffic, TrafficKey};
+use super::moment::Moment;
+use super::rates::LogRates;
+use super::replica_history::ReplicaHistory;
+use super::roster::Departures;
+use super::route_traffic::CurrentTranslation;
+use crate::changes::{ChangeLog, reported_object};
+use crate::journal::{Journal, milliseconds};
+use gateway_agent_controller::translation::{LatestTranslation, PublishedTranslation};
+use gateway_agent_xds::node::NodeIdentity;
+
+/// The most restarts of proxies that are kept.
+const MAX_RESTARTS: usize = 1_000;
+/// How often aged traffic is dropped, in milliseconds.
+const SWEEP_INTERVAL: u64 = 10 * 1000;
+/// The time that a batch of lines may take from Envoy's buffer to the store.
+const TRANSIT: Duration = Duration::from_millis(40);
+
+/// The most Routes and listeners that are read before their fleet is unlocked for the log's intake.
+const READS_PER_LOCK: usize = 32;
+
+/// The store. Clones share their content.
+#[derive(Clone, Debug)]
+pub struct RequestLog {
+    /// Locked only to look up, add or remove fleets, and never together with one of them.
+    fleets: Arc<Mutex<Fleets>>,
+    latest: LatestTranslation,
+    /// The changes of objects, and the clock.
+    changes: ChangeLog,
+    restarts: Arc<Mutex<Restarts>>,
+    /// The sampling rates of the proxies' logs.
+    pub rates: LogRates,
+}
+
+/// By their time on the system clock, and their proxy.
+type Restarts = BTreeMap<(u64, String), HistoryEvent>;
+
+type SharedTraffic = Arc<Mutex<FleetTraffic>>;
+
+#[derive(Debug, Default)]
+struct Fleets {
+    by_ir_key: HashMap<Arc<str>, SharedTraffic>,
+    swept: Moment,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Calls `read` for each listener of a fleet, and for each of its Routes in `scope`. It locks the fleet for a few at a
+/// time, so a batch of the log doesn't wait for thousands.
+fn read_in_steps(
+    traffic: &Mutex<FleetTraffic>,
+    scope: &RequestScope,
+    mut read: impl FnMut(&mut FleetTraffic, &TrafficKey),
+) {
+    let keys = lock(traffic).keys(scope.routes.as_ref());
+    for (index, step) in keys.chunks(READS_PER_LOCK).enumerate() {
+        if index > 0 {
+            // The lock isn't fair: a thread that waits for it needs time to take it.
+            std::thread::yield_now();
+        }
+        let mut locked = lock(traffic);
+        for key in step {
+            read(&mut locked, key);
+        }
+    }
+}
+
+impl RequestLog {
+    /// An empty store for the Routes of `latest`.
+    pub fn new(latest: LatestTranslation, journal: Journal) -> Self {
+        Self {
+            fleets: Arc::default(),
+            latest,
+            changes: journal.changes,
+            restarts: Arc::default(),
+            rates: LogRates::default(),
+        }
+    }
+
+    /// Counts a batch that arrives from one proxy at `now`. Each entry comes with its start, in nanoseconds on the
+    /// proxy's clock. Each stands for `weight` requests or connections.
+    pub fn record(&self, node: &NodeIdentity, entries: &[(u64, LogEntry<'_>)], weight: u32, now: Instant) {
+        let Some(translated) = self.latest.borrow().clone() else {
+            return;
+        };
+        if entries.is_empty() || !translated.outcome.translation.fleets.contains_key(&node.ir_key) {
+            return;
+        }
+
+        let now = self.moment(now);
+        let current = self.current(&translated, now);
+        let traffic = self.find_or_add_fleet(&node.ir_key);
+        lock(&traffic).record(current, &node.id, entries, weight.max(1));
+
+        self.sweep_if_due(&translated, now);
+    }
+
+    /// Notes that a proxy of the fleet `ir_key` ended `at` this time for `reason`, and was started again. A repeated call
+    /// has no effect.
+    pub fn record_proxy_restart(&self, ir_key: &Arc<str>, proxy: &str, reason: &str, at: SystemTime) {
+        let Some(translated) = self.latest.borrow().clone() else {
+            return;
+        };
+        let fleet = translated.outcome.translation.fleets.get(ir_key);
+        let Some(member) = fleet.and_then(|fleet| fleet.gateways.first()) else {
+            return;
+        };
+        let event = HistoryEvent {
+            at: milliseconds(at),
+            object: reported_object(ObjectKind::Gateway, &member.gateway.key()),
+            detail: EventDetail::ProxyRestarted {
+                proxy: proxy.to_owned(),
+                reason: reason.to_owned(),
+            },
+            fleets: vec![Arc::clone(ir_key)],
+            routes: None,
+        };
+
+        let mut restarts = lock(&self.restarts);
+        restarts.entry((event.at, format!("{ir_key} {proxy}"))).or_insert(event);
+        if restarts.len() > MAX_RESTARTS {
+            restarts.pop_first();
+        }
+    }
+
+    /// The requests of `scope` that have ended by now. It waits for the entries that proxies still buffer.
+    pub async fn read_after_flush(&self, scope: &RequestScope) -> RecentRequests {
+        let asked = tokio::time::Instant::now();
+        self.flush(scope).await;
+        self.read(scope, asked.into_std())
+    }
+
+    /// Waits for the entries that the proxies of `scope` still buffer.
+    pub async fn flush(&self, scope: &RequestScope) {
+        if scope.fleets.is_empty() {
+            return;
+        }
+        let delay = if scope.fleets.iter().any(|ir_key| self.has_unlimited_log(ir_key)) {
+            OTHERS.delay
+        } else {
+            COMPLETE_REQUESTS.delay
+        };
+        tokio::time::sleep(delay + TRANSIT).await;
+    }
+
+    /// For how long no log entry of any Route has arrived at `now`; `None` if there is none.
+    pub fn silence(&self, now: Instant) -> Option<Duration> {
+        let all: Vec<SharedTraffic> = lock(&self.fleets).by_ir_key.values().cloned().collect();
+        let last = all.iter().filter_map(|traffic| lock(traffic).last_route_entry).max()?;
+        Some(Duration::from_millis(last.age_at(self.moment(now))))
+    }
+
+    /// The recent requests of the Routes of `scope`, and of all listeners of its fleets, with ages as of `asked`.
+    pub fn read(&self, scope: &RequestScope, asked: Instant) -> RecentRequests {
+        let mut found = RecentRequests::new();
+        let Some(translated) = self.latest.borrow().clone() else {
+            return found;
+        };
+        let current = self.current(&translated, self.moment(asked));
+        for traffic in scope.fleets.iter().filter_map(|ir_key| self.find_fleet(ir_key)) {
+            read_in_steps(&traffic, scope, |fleet, key| fleet.read(current, key, &mut found));
+            lock(&traffic).read_sampling(current.now, &mut found);
+            lock(&traffic).read_error_sampling(current, scope.routes.as_ref(), &mut found);
+        }
+        found
+    }
+
+    /// This replica's part of the history of `scope` at `now`, when the system clock shows `system_now`.
+    pub fn history(&self, scope: &RequestScope, now: Instant, system_now: SystemTime) -> ReplicaHistory {
+        let mut rules = Vec::new();
+        let latest = self.latest.borrow().clone();
+        if let Some(translated) = latest {
+            self.sweep_if_due(&translated, self.moment(now));
+            let current = self.current(&translated, self.moment(now));
+            for traffic in scope.fleets.iter().filter_map(|ir_key| self.find_fleet(ir_key)) {
+                read_in_steps(&traffic, scope, |fleet, key| {
+                    fleet.read_history(current, key, &mut rules)
+                });
+            }
+        }
+        let mut part = ReplicaHistory {
+            format: FORMAT,
+            replica: String::new(),
+            departures: Departures::new(),
+            silence: self.silence(now),
+            started: self.changes.clock.started_at,
+            now: self.changes.clock.read(now),
+            rules,
+            changes: self.changes.read(scope, now),
+            restarts: Vec::new(),
+        };
+        // The clocks differ after the system clock was set, or the host was suspended.
+        part.align(milliseconds(system_now));
+
+        let hour_ago = part.now.saturating_sub(HISTORY_SECONDS * 1000);
+        for restart in lock(&self.restarts).values() {
+            if restart.at >= hour_ago && restart.fleets.iter().any(|fleet| scope.fleets.contains(fleet)) {
+                part.restarts.push(restart.clone());
+            }
+        }
+        part
+    }
+
+    /// `scope`, with the fleets that its deleted Routes had.
+    pub fn with_fleets_of_deleted_routes(&self, scope: &RequestScope) -> RequestScope {
+        let mut widened = scope.clone();
+        let Some(translated) = self.latest.borrow().clone() else {
+            return widened;
+        };
+        for route in scope.routes.iter().flatten().filter_map(|name| RuleId::route(name)) {
+            if !translated.outcome.translation.routes.contains_key(&route) {
+                widened.fleets.extend(self.changes.last_fleets_of(&route));
+            }
+        }
+        widened
+    }
+
+    /// Drops what has aged, and the deleted fleets of which nothing is left. It covers all fleets, since a silent one
+    /// sends no batch that could start its own sweep.
+    fn sweep_if_due(&self, translated: &PublishedTranslation, now: Moment) {
+        let all = {
+            let mut fleets = lock(&self.fleets);
+            if now <= fleets.swept.plus(SWEEP_INTERVAL) {
+                return;
+            }
+            fleets.swept = now;
+            fleets.by_ir_key.clone()
+        };
+        for (ir_key, traffic) in &all {
+            let has_traffic = lock(traffic).sweep(self.current(translated, now));
+            if !has_traffic && !translated.outcome.translation.fleets.contains_key(ir_key) {
+                lock(&self.fleets).by_ir_key.remove(ir_key);
+            }
+        }
+    }
+
+    fn find_fleet(&self, ir_key: &str) -> Option<SharedTraffic> {
+        lock(&self.fleets).by_ir_key.get(ir_key).cloned()
+    }
+
+    fn find_or_add_fleet(&self, ir_key: &Arc<str>) -> SharedTraffic {
+        let mut fleets = lock(&self.fleets);
+        let entry = fleets.by_ir_key.entry(Arc::clone(ir_key));
+        Arc::clone(entry.or_insert_with(|| Arc::new(Mutex::new(FleetTraffic::new(Arc::clone(ir_key))))))
+    }
+
+    fn has_unlimited_log(&self, ir_key: &str) -> bool {
+        self.find_fleet(ir_key)
+            .is_some_and(|traffic| lock(&traffic).has_unlimited_log())
+    }
+
+    fn current<'t>(&self, translated: &'t PublishedTranslation, now: Moment) -> CurrentTranslation<'t> {
+        CurrentTranslation {
+            outcome: &translated.outcome,
+            published: self.moment(translated.at),
+            now,
+        }
+    }
+
+    fn moment(&self, time: Instant) -> Moment {
+        Moment::from_milliseconds(self.changes.clock.read(time))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use gateway_agent_provider::LoadedObjects;
+    use gateway_agent_support::telemetry::trace::Trace;
+    use gateway_api::config::Config;
+    use gateway_evidence::history::{REMOVED_RULES, TrafficHistory};
+    use gateway_evidence::requests::{RuleRequests, TrafficHealth};
+    use gateway_pipeline as pipeline;
+    use gateway_resources::decode;
+    use gateway_xds::request_log::RequestLogLine;
+    use tokio::sync::watch;
+
+    use super::*;
+    use crate::changes::Transition;
+    use crate::changes::clock::HistoryClock;
+
+    const MANIFESTS: &str = "
+apiVersion: gateway.networking.k8s.io/v1
+kind: GatewayClass
+metadata: {name: eg}
+spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: edge, namespace: shop}
+spec: {gatewayClassName: eg, listeners: [{name: web, port: 8080, protocol: HTTP}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: cart, namespace: shop}
+spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
+";
+    /// When the store starts: a full hour, in milliseconds since 1970.
+    const START: u64 = 1_800_000_000_000;
+    const FLEET: &str = "shop/edge";
+    const OTHER_FLEET: &str = "shop/inner";
+    const RULE: &str = "httproute/shop/cart/rule/0";
+
+    /// A store with one rule. All times are seconds since its start.
+    struct Fixture {
+        log: RequestLog,
+        translations: watch::Sender<Option<Arc<PublishedTranslation>>>,
+    }
+
+    impl Fixture {
+        fn new() -> Self {
+            Self::with(MANIFESTS)
+        }
+
+        fn with(manifests: &str) -> Self {
+            let (translations, latest) = watch::channel(None);
+            let journal = Journal::with_changes(ChangeLog::new(HistoryClock {
+                started: Instant::now(),
+                started_at: START,
+            }));
+            let fixture = Self {
+                log: RequestLog::new(latest, journal),
+                translations,
+            };
+            fixture.publish(manifests, 0);
+            fixture
+        }
+
+        fn with_other_fleet() -> Self {
+            let fixture = Self::new();
+            let gateway = "apiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\n\
+                           metadata: {name: inner, namespace: shop}\n\
+                           spec: {gatewayClassName: eg, listeners: [{name: web, port: 8081, protocol: HTTP}]}";
+            fixture.publish(&format!("{MANIFESTS}---\n{gateway}"), 0);
+            fixture
+        }
+
+        fn at(&self, second: u64) -> Instant {
+            self.log.changes.clock.started + Duration::from_secs(second)
+        }
+
+        fn publish(&self, manifests: &str, second: u64) {
+            let resources = decode::manifests("test", manifests)
+                .objects
+                .into_iter()
+                .map(|found| found.object)
+                .collect();
+            let mut cache = pipeline::Cache::default();
+            let outcome = Arc::new(pipeline::run(&resources, &Config::default(), &mut cache));
+            let loaded = Arc::new(LoadedObjects {
+                resources: Arc::new(resources),
+                ..LoadedObjects::default()
+            });
+            if let Some(before) = self.translations.borrow().as_ref() {
+                let transition = Transition {
+                    before: &before.outcome,
+                    after: &outcome,
+                    cache: &cache,
+                };
+                self.log
+                    .changes
+                    .record(&before.loaded.resources, &loaded, transition, self.at(second));
+            }
+            let published = PublishedTranslation {
+                outcome,
+                loaded,
+                at: self.at(second),
+                trace: Trace::default(),
+                verdicts: 0,
+            };
+            self.translations.send_replace(Some(Arc::new(published)));
+        }
+
+        /// Records `count` requests to which the backend responded with `status`.
+        fn record(&self, count: usize, status: u16, second: u64) {
+            self.record_in(FLEET, count, status, second);
+        }
+
+        fn record_in(&self, fleet: &str, count: usize, status: u16, second: u64) {
+            let text = format!("{status} - 0 {RULE}/match/0/* {RULE} 10.0.0.1:80 via_upstream -");
+            self.record_line(fleet, &text, count, 1, second);
+        }
+
+        /// Records a successful request of a rule to an endpoint.
+        fn record_at(&self, rule: usize, endpoint: &str, second: u64) {
+            let rule = format!("httproute/shop/cart/rule/{rule}");
+            let text = format!("200 - 0 {rule}/match/0/* {rule} {endpoint} via_upstream -");
+            self.record_line(FLEET, &text, 1, 1, second);
+        }
+
+        fn record_line(&self, fleet: &str, text: &str, count: usize, weight: u32, second: u64) {
+            let entry = (
+                second * 1_000_000_000,
+                LogEntry::Request(RequestLogLine::parse(text).unwrap()),
+            );
+            let node = NodeIdentity {
+                id: "envoy".into(),
+                ir_key: fleet.into(),
+                envoy: None,
+            };
+            self.log.record(&node, &vec![entry; count], weight, self.at(second));
+        }
+
+        fn read(&self, second: u64) -> RuleRequests {
+            of_rule(self.log.read(&scope(), self.at(second)))
+        }
+
+        fn part(&self, scope: &RequestScope, second: u64) -> ReplicaHistory {
+            self.log.history(scope, self.at(second), system_time(second))
+        }
+
+        fn history(&self, second: u64) -> TrafficHistory {
+            self.part(&scope(), second).merge(Vec::new())
+        }
+    }
+
+    fn scope() -> RequestScope {
+        RequestScope {
+            fleets: [FLEET.into()].into(),
+            routes: None,
+        }
+    }
+
+    fn system_time(second: u64) -> SystemTime {
+        SystemTime::UNIX_EPOCH + Duration::from_millis(START) + Duration::from_secs(second)
+    }
+
+    fn service(name: &str, address: &str) -> String {
+        format!(
+            "---\napiVersion: v1\nkind: Service\nmetadata: {{name: {name}, namespace: shop}}\n\
+             spec: {{ports: [{{name: web, port: 80}}]}}\n\
+             ---\napiVersion: discovery.k8s.io/v1\nkind: EndpointSlice\n\
+             metadata: {{name: {name}, namespace: shop, labels: {{kubernetes.io/service-name: {name}}}}}\n\
+             addressType: IPv4\nendpoints: [{{addresses: [{address}]}}]\nports: [{{name: web, port: 80, protocol: TCP}}]\n"
+        )
+    }
+
+    /// The manifests with two Services in the rule, the first of which has an endpoint at `address`.
+    fn with_services(address: &str) -> String {
+        let backends = "rules: [{backendRefs: [{name: v1, port: 80}, {name: v2, port: 80}], ";
+        MANIFESTS.replace("rules: [{", backends) + &service("v1", address) + &service("v2", "10.0.1.1")
+    }
+
+    /// The index of each rule in `history`, and the number of its requests.
+    fn totals(history: &TrafficHistory) -> Vec<(usize, u64)> {
+        let mut totals = Vec::new();
+        for (id, rule) in &history.rules {
+            if let Some((_, index)) = RuleId::parse(&id.rule) {
+                let intervals = rule.intervals().into_iter();
+                totals.push((index, intervals.map(|interval| interval.counts.total().estimated).sum()));
+            }
+        }
+        totals
+    }
+
+    /// Each event as its second, its object, what happened, and how many Routes it concerned.
+    fn events(history: &TrafficHistory) -> Vec<String> {
+        let describe = |event: &HistoryEvent| {
+            let routes = event
+                .routes
+                .as_ref()
+                .map_or("all".to_owned(), |routes| routes.len().to_string());
+            format!(
+                "{} {} {:?} for {routes}",
+                (event.at - START) / 1000,
+                event.object,
+                event.detail
+            )
+        };
+        history.events.iter().map(describe).collect()
+    }
+
+    fn of_rule(mut all: RecentRequests) -> RuleRequests {
+        all.remove(&RuleId {
+            ir_key: FLEET.into(),
+            rule: RULE.into(),
+        })
+        .expect("the rule has had requests")
+    }
+
+    /// The status of the outage that is all that is left of `requests`.
+    fn past_outage(requests: &RuleRequests) -> Option<u16> {
+        assert_eq!((requests.total(), requests.health()), (0, TrafficHealth::Fine));
+        requests.outage.as_ref().map(|outage| outage.outcome.status)
+    }
+
+    #[test]
+    fn failures_become_a_past_outage_after_30_seconds_of_silence_until_one_request_succeeds() {
+        let fixture = Fixture::new();
+        fixture.record(20, 500, 1);
+        assert_eq!(fixture.read(30).health(), TrafficHealth::Failing);
+        assert_eq!(past_outage(&fixture.read(31)), Some(500));
+        assert_eq!(fixture.read(37).outage.unwrap().last, 36_000);
+
+        fixture.record(1, 200, 38);
+        let recovered = fixture.read(38);
+        assert_eq!(
+            (recovered.total(), recovered.health(), recovered.outage),
+            (1, TrafficHealth::Fine, None)
+        );
+    }
+
+    #[test]
+    fn a_change_of_the_route_erases_no_request_and_has_an_age() {
+        let fixture = Fixture::new();
+        fixture.record(20, 500, 1);
+        fixture.publish(&MANIFESTS.replace("/cart", "/basket"), 2);
+        let requests = fixture.read(3);
+        assert_eq!((requests.failed(), requests.restarted), (20, Some(1000)));
+        assert_eq!(totals(&fixture.history(3)), [(0, 20)]);
+    }
+
+    #[test]
+    fn entries_count_with_their_weight_and_streaks_count_entries() {
+        let fixture = Fixture::new();
+        let success = format!("200 - 0 {RULE}/match/0/* {RULE} 10.0.0.1:80 via_upstream -");
+        fixture.record_line(FLEET, &success, 3, 20, 1);
+        let requests = fixture.read(1);
+        assert_eq!(
+            (requests.succeeded, requests.successes_in_a_row, requests.sampling),
+            (60, 3, 20)
+        );
+        assert_eq!(totals(&fixture.history(1)), [(0, 60)]);
+    }
+
+    #[test]
+    fn a_rule_without_a_logged_success_is_sampled_while_its_fleet_is() {
+        let fixture = Fixture::new();
+        fixture.record_line(
+            FLEET,
+            "200 - 0 httproute/shop/busy/rule/0/match/0/* c 10.0.0.2:80 via_upstream -",
+            1,
+            250,
+            1,
+        );
+        fixture.record(1, 500, 2);
+        assert_eq!([2, 100].map(|second| fixture.read(second).sampling), [250, 250]);
+        fixture.record(1, 500, 101);
+        assert_eq!(fixture.read(101).sampling, 1);
+    }
+
+    #[test]
+    fn a_rule_without_an_entry_is_unknown_until_30_seconds_after_a_flood_of_errors_on_another_route() {
+        for status in [404, 503] {
+            let fixture = Fixture::new();
+            let error = format!("{status} - 0 httproute/shop/busy/rule/0/match/0/* c 10.0.0.2:80 via_upstream -");
+            fixture.record_line(FLEET, &error, 1, 250, 1);
+            assert_eq!(fixture.read(2).health(), TrafficHealth::Unknown, "{status}");
+            fixture.record(1, 200, 40);
+            assert_eq!(fixture.read(40).health(), TrafficHealth::Fine, "{status}");
+        }
+    }
+
+    #[test]
+    fn a_rule_keeps_its_past_when_it_moves_is_removed_and_returns() {
+        let with_paths = |paths: &[&str]| {
+            let rule = |path| format!("{{matches: [{{path: {{value: {path}}}}}]}}");
+            let rules: Vec<String> = paths.iter().map(rule).collect();
+            MANIFESTS.replace("{matches: [{path: {value: /cart}}]}", &rules.join(", "))
+        };
+        let fixture = Fixture::new();
+        fixture.record(20, 200, 1);
+        fixture.publish(&with_paths(&["/new", "/cart"]), 2);
+        fixture.record(3, 404, 4);
+        // This request began before the change, when `/cart` had the index 0.
+        let slow = format!("200 - 4000 {RULE}/match/0/* {RULE} 10.0.0.1:80 via_upstream -");
+        fixture.record_line(FLEET, &slow, 1, 1, 5);
+        assert_eq!(totals(&fixture.history(5)), [(0, 3), (1, 21)]);
+
+        fixture.publish(&with_paths(&["/new"]), 6);
+        assert_eq!(totals(&fixture.history(7)), [(0, 3), (REMOVED_RULES, 21)]);
+        fixture.publish(&with_paths(&["/cart", "/new"]), 8);
+        assert_eq!(totals(&fixture.history(9)), [(0, 21), (1, 3)]);
+    }
+
+    #[test]
+    fn a_deleted_route_keeps_its_history_and_its_event_for_an_hour() {
+        let fixture = Fixture::new();
+        fixture.record(20, 200, 1);
+        let (without_route, _) = MANIFESTS.rsplit_once("---").unwrap();
+        fixture.publish(without_route, 2);
+
+        let of_route = RequestScope {
+            fleets: [].into(),
+            routes: Some(["httproute/shop/cart/".to_owned()].into()),
+        };
+        let of_route = fixture.log.with_fleets_of_deleted_routes(&of_route);
+        let history = fixture.part(&of_route, 3000).merge(Vec::new());
+        assert_eq!(totals(&history), [(0, 20)]);
+        assert_eq!(events(&history), ["2 HTTPRoute shop/cart Deleted for 1"]);
+
+        let later = fixture.history(3700);
+        assert!(later.rules.is_empty() && later.events.is_empty());
+    }
+
+    #[test]
+    fn a_request_is_counted_for_its_backend_also_after_its_endpoint_is_gone() {
+        let fixture = Fixture::with(&with_services("10.0.0.1"));
+        fixture.record_at(0, "10.0.1.1:80", 1);
+        fixture.publish(&with_services("10.0.0.2"), 2);
+        fixture.record_at(0, "10.0.0.1:80", 3);
+        fixture.record_at(0, "10.0.0.2:80", 3);
+
+        let history = fixture.history(4);
+        let (_, rule) = history.rules.iter().find(|(id, _)| &*id.rule == RULE).unwrap();
+        let series = rule.series().into_iter();
+        let found: Vec<String> = series
+            .map(|series| format!("{} {}", series.backend.unwrap().name, series.endpoint))
+            .collect();
+        assert_eq!(found, ["v1 10.0.0.1:80", "v1 10.0.0.2:80", "v2 10.0.1.1:80"]);
+    }
+
+    #[test]
+    fn changes_of_used_objects_are_events_with_the_routes_that_they_concerned() {
+        let policy = |timeout: &str| {
+            format!(
+                "---\napiVersion: gateway.envoyproxy.io/v1alpha1\nkind: BackendTrafficPolicy\n\
+                 metadata: {{name: limits, namespace: shop}}\n\
+                 spec: {{targetRefs: [{{group: gateway.networking.k8s.io, kind: HTTPRoute, name: cart}}], \
+                 timeout: {{http: {{requestTimeout: {timeout}}}}}}}\n"
+            )
+        };
+        let fixture = Fixture::with(&with_services("10.0.0.1"));
+        fixture.publish(
+            &(with_services("10.0.0.1") + &policy("1s") + &service("unused", "10.0.2.1")),
+            1,
+        );
+        fixture.publish(&(with_services("10.0.0.2") + &policy("2s")), 2);
+        fixture.publish(&with_services("10.0.0.3"), 3);
+        fixture.publish(&with_services("10.0.0.3").replace("8080", "8081"), 4);
+        assert_eq!(
+            events(&fixture.history(5)),
+            [
+                "1 BackendTrafficPolicy shop/limits Created { manager: None } for 1",
+                r#"2 BackendTrafficPolicy shop/limits Changed { fields: ["spec.timeout.http.requestTimeout"], manager: None } for 1"#,
+                "2 Service shop/v1 Endpoints { added: 2, removed: 2 } for 1",
+                "3 BackendTrafficPolicy shop/limits Deleted for 1",
+                r#"4 Gateway shop/edge Changed { fields: ["spec.listeners[0].port"], manager: None } for all"#,
+            ]
+        );
+    }
+
+    #[test]
+    fn replicas_add_their_requests_and_report_each_event_once() {
+        let replicas = [Fixture::new(), Fixture::new()];
+        for replica in &replicas {
+            replica.record(5, 200, 1);
+            replica.publish(&MANIFESTS.replace("/cart", "/basket"), 2);
+            for _ in 0..2 {
+                replica
+                    .log
+                    .record_proxy_restart(&FLEET.into(), "envoy", "signal 9", system_time(3));
+            }
+        }
+        let sent = serde_json::to_vec(&replicas[1].part(&scope(), 4)).unwrap();
+        let merged = replicas[0]
+            .part(&scope(), 4)
+            .merge(vec![ReplicaHistory::decode(&sent).unwrap()]);
+        assert_eq!((totals(&merged), merged.since), (vec![(0, 10)], START));
+        assert_eq!(merged.events.len(), 2);
+        assert_eq!(merged.events, replicas[1].history(4).events);
+    }
+
+    #[test]
+    fn more_routes_than_are_read_under_one_lock_are_all_read_once() {
+        let (_, route) = MANIFESTS.rsplit_once("---").unwrap();
+        let names: Vec<String> = (0..=READS_PER_LOCK).map(|index| format!("cart-{index}")).collect();
+        let routes: Vec<String> = names.iter().map(|name| route.replace("cart", name)).collect();
+        let fixture = Fixture::with(&format!("{MANIFESTS}---{}", routes.join("---")));
+        for name in &names {
+            let text = format!("200 - 0 httproute/shop/{name}/rule/0/match/0/* c 10.0.0.1:80 via_upstream -");
+            fixture.record_line(FLEET, &text, 1, 1, 1);
+        }
+
+        assert_eq!(totals(&fixture.history(2)), vec![(0, 1); names.len()]);
+        let recent = fixture.log.read(&scope(), fixture.at(2));
+        let rules = recent.keys().filter(|id| RuleId::route(&id.rule).is_some());
+        assert_eq!(rules.count(), names.len());
+    }
+
+    #[test]
+    fn a_part_without_a_fleet_tells_for_how_long_all_routes_have_been_silent() {
+        let fixture = Fixture::new();
+        let no_fleet = RequestScope {
+            fleets: [].into(),
+            routes: None,
+        };
+        let is_silent_at = |second| {
+            let part = fixture.part(&no_fleet, second);
+            part.has_been_silent_for(Duration::from_mins(1))
+        };
+        assert!(is_silent_at(1));
+        fixture.record(1, 200, 5);
+        assert_eq!([64, 65].map(is_silent_at), [false, true]);
+    }
+
+    #[test]
+    fn the_history_follows_a_step_of_the_system_clock() {
+        let fixture = Fixture::new();
+        fixture.record(5, 200, 10);
+        fixture.publish(&MANIFESTS.replace("/cart", "/basket"), 12);
+        let history = fixture
+            .log
+            .history(&scope(), fixture.at(20), system_time(7220))
+            .merge(Vec::new());
+        assert_eq!(
+            (history.since, history.events[0].at),
+            (START + 7_200_000, START + 7_212_000)
+        );
+        for rule in history.rules.values() {
+            assert_eq!(rule.intervals()[0].start, START / 1000 + 7210);
+        }
+        assert_eq!(totals(&history), [(0, 5)]);
+    }
+
+    #[test]
+    fn successes_leave_no_outage_after_30_seconds_of_silence() {
+        let fixture = Fixture::new();
+        fixture.record(20, 200, 1);
+        assert_eq!(fixture.read(30).succeeded, 20);
+        assert_eq!(past_outage(&fixture.read(31)), None);
+    }
+
+    #[test]
+    fn a_fleet_is_counted_and_read_while_another_is_locked() {
+        let fixture = Fixture::with_other_fleet();
+        // This batch also sweeps, so the next one doesn't.
+        fixture.record_in(OTHER_FLEET, 1, 200, 1);
+        let other = fixture.log.find_fleet(OTHER_FLEET).unwrap();
+
+        let (sender, receiver) = std::sync::mpsc::channel();
+        let succeeded = std::thread::scope(|threads| {
+            let _locked = lock(&other);
+            threads.spawn(|| {
+                fixture.record(3, 200, 2);
+                sender.send(fixture.read(2).succeeded).unwrap();
+            });
+            receiver.recv_timeout(Duration::from_secs(30))
+        });
+        assert_eq!(succeeded, Ok(3));
+    }
+
+    #[test]
+    fn idle_rules_of_a_silent_fleet_are_dropped_when_another_fleet_sends_a_batch() {
+        let fixture = Fixture::with_other_fleet();
+        let has_rule = |second| {
+            let found = fixture.log.read(&scope(), fixture.at(second));
+            found.keys().any(|id| &*id.rule == RULE)
+        };
+        fixture.record(1, 200, 1);
+        assert!(has_rule(700));
+        fixture.record_in(OTHER_FLEET, 1, 200, 700);
+        assert!(!has_rule(700));
+    }
+
+    #[tokio::test]
+    async fn a_query_counts_a_batch_that_arrives_while_it_waits() {
+        let fixture = Fixture::new();
+        let scope = scope();
+        // `join` polls the query first.
+        let (found, ()) = futures::future::join(fixture.log.read_after_flush(&scope), async {
+            fixture.record(6, 500, 0)
+        })
+        .await;
+        assert_eq!(of_rule(found).failed(), 6);
+    }
+}

@@ -1,0 +1,69 @@
+//! Lets a log level name a module as `gateway_agent::MODULE`, whichever crate has it.
+
+/// The modules that log, by their paths below `gateway_agent::` in a log level, with the target of their messages.
+const TARGETS: &[(&str, &str)] = &[
+    ("access", "gateway_agent_diagnosis::access"),
+    ("agent", "gateway_agent::lifecycle"),
+    ("api", "gateway_agent_diagnosis::query_service"),
+    ("events", "gateway_agent_diagnosis::events"),
+    ("evidence", "gateway_agent_diagnosis::evidence"),
+    ("extension_servers", "gateway_agent_controller::extension_servers"),
+    ("externals", "gateway_agent_controller::externals"),
+    ("infra", "gateway_agent_infra"),
+    ("infra::host::ports", "gateway_agent_controller::host_ports"),
+    ("leader", "gateway_agent_controller::leader"),
+    ("paging", "gateway_agent_diagnosis::paging"),
+    ("provider", "gateway_agent_provider"),
+    ("query_service", "gateway_agent_diagnosis::query_service"),
+    ("rate_limit", "gateway_agent_controller::rate_limit"),
+    ("request_log", "gateway_agent_history::request_log"),
+    ("status_writer", "gateway_agent_controller::status_writer"),
+    ("telemetry", "gateway_agent_support::telemetry"),
+    ("tls", "gateway_agent_support::tls"),
+    ("translation", "gateway_agent_controller::translation"),
+    ("translation::unprotected", "gateway_agent_diagnosis::unprotected"),
+    ("xds", "gateway_agent_xds"),
+];
+
+/// The filter `level`, and directives with the same effect on the targets that its modules have.
+pub(super) fn with_current_targets(level: &str) -> String {
+    let mut directives = Vec::new();
+    for directive in level.split(',') {
+        let end = directive.find(['=', '[']).unwrap_or(directive.len());
+        directives.push(directive.split_at(end));
+    }
+    // The last directive for a target takes precedence, so a module has to follow its parent.
+    directives.sort_by_key(|(target, _)| target.matches("::").count());
+
+    let mut current = Vec::new();
+    for (target, setting) in directives {
+        current.push(format!("{target}{setting}"));
+        let Some(named) = target.trim_start().strip_prefix("gateway_agent::") else {
+            continue;
+        };
+        for (module, moved) in TARGETS {
+            if module.starts_with(named) {
+                current.push(format!("{moved}{setting}"));
+            } else if let Some(below) = named.strip_prefix(module)
+                && below.starts_with("::")
+            {
+                current.push(format!("{moved}{below}{setting}"));
+            }
+        }
+    }
+    current.join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn level_of_a_parent_covers_a_module_in_another_crate_unless_that_has_its_own() {
+        let filter = with_current_targets("gateway_agent::infra::host::ports=off,gateway_agent::infra=debug");
+        let of_ports = filter
+            .split(',')
+            .filter_map(|directive| directive.strip_prefix("gateway_agent_controller::host_ports="));
+        assert_eq!(of_ports.collect::<Vec<_>>(), ["debug", "off"]);
+    }
+}

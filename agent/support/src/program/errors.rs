@@ -1,0 +1,102 @@
+//! Words the errors of libraries for logs, statuses, Events and reports.
+
+use std::error::Error;
+
+use hyper_util::client::legacy;
+use tokio_rustls::rustls::{self, CertificateError};
+
+/// An error and its causes on one line. Use it instead of `Display`, which prints Rust's debug format for the errors
+/// of kube, tonic and rustls. For an `anyhow::Error`, pass `&*error`.
+pub fn error_text(error: &(dyn Error + 'static)) -> String {
+    if let Some(text) = library_error_text(error) {
+        return text;
+    }
+    let text = match error.downcast_ref::<tonic::Status>() {
+        Some(status) if status.message().is_empty() => status.code().description().to_owned(),
+        Some(status) => status.message().to_owned(),
+        None => error.to_string(),
+    };
+    let Some(cause) = error.source() else {
+        return text;
+    };
+
+    // Many errors quote their cause.
+    let quoted = cause.to_string();
+    if text.contains(&quoted) {
+        text.replacen(&quoted, &error_text(cause), 1)
+    } else {
+        format!("{text}: {}", error_text(cause))
+    }
+}
+
+/// The text of an error whose own text is of no use; `None` for any other.
+fn library_error_text(error: &(dyn Error + 'static)) -> Option<String> {
+    if let Some(wrapper) = error.downcast_ref::<std::io::Error>() {
+        return Some(error_text(wrapper.get_ref()?));
+    }
+    if let Some(rustls::Error::InvalidCertificate(fault)) = error.downcast_ref::<rustls::Error>() {
+        return certificate_fault_text(fault);
+    }
+    if error.is::<legacy::Error>() {
+        return Some(error_text(error.source()?));
+    }
+    match error.downcast_ref::<kube::Error>()? {
+        kube::Error::Api(status) if status.message.is_empty() => {
+            Some(format!("the API server returned status {}", status.code))
+        }
+        kube::Error::Api(status) => Some(status.message.clone()),
+        kube::Error::Service(_) | kube::Error::HyperError(_) => Some(error_text(error.source()?)),
+        _ => None,
+    }
+}
+
+fn certificate_fault_text(fault: &CertificateError) -> Option<String> {
+    match fault {
+        CertificateError::UnknownIssuer | CertificateError::BadSignature => {
+            Some("the server's certificate is signed by an untrusted CA".to_owned())
+        }
+        CertificateError::NotValidForNameContext { expected, .. } => Some(format!(
+            "the server's certificate is not valid for {}",
+            expected.to_str()
+        )),
+        CertificateError::Other(reason) => Some(format!("the certificate is invalid: {reason}")),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kube::core::Status;
+    use kube::runtime::watcher;
+
+    use super::*;
+
+    fn forbidden() -> kube::Error {
+        kube::Error::Api(Status::failure("pods is forbidden", "Forbidden").with_code(403).boxed())
+    }
+
+    #[test]
+    fn api_server_error_is_its_message_wherever_it_is_in_the_chain() {
+        assert_eq!(error_text(&forbidden()), "pods is forbidden");
+        assert_eq!(
+            error_text(&watcher::Error::InitialListFailed(forbidden())),
+            "failed to perform initial object list: pods is forbidden"
+        );
+        let error = anyhow::Error::new(forbidden())
+            .context("can't list")
+            .context("can't start");
+        assert_eq!(error_text(&*error), "can't start: can't list: pods is forbidden");
+    }
+
+    #[test]
+    fn grpc_status_is_its_message_and_its_cause() {
+        assert_eq!(error_text(&tonic::Status::unavailable("stopping")), "stopping");
+        let mut status = tonic::Status::unknown("transport error");
+        let cause = std::io::Error::other(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer));
+        status.set_source(std::sync::Arc::new(cause));
+        assert_eq!(
+            error_text(&status),
+            "transport error: the server's certificate is signed by an untrusted CA"
+        );
+    }
+}

@@ -1,0 +1,443 @@
+//! The snapshot cache: one snapshot for each IR key, one writer, many readers.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::{Duration, SystemTime};
+
+use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResources};
+use gateway_xds::{WireCache, usual_name};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::protocol::references::mentioned;
+
+/// What one fleet is served, from one publication until the next.
+#[derive(Debug)]
+pub struct Snapshot {
+    /// The IR key of the fleet.
+    pub ir_key: Arc<str>,
+    /// The hash of the content, shortened for display ([`XdsResources::version`]).
+    pub version: String,
+    /// When it was published.
+    pub published_at: SystemTime,
+    /// The resources as proxies get them. Reports need [`Self::annotated`].
+    pub table: Arc<XdsResources>,
+    /// The metadata of the resources, and whether proxies need it.
+    pub metadata: FleetMetadata,
+    /// The oldest Envoy that may be sent them; `None` for any.
+    pub envoy: Option<EnvoyVersion>,
+    /// Set if it uses rules that the rate limit service may lack. Proxies get it once this is cancelled.
+    pub rate_limit_wait: Option<CancellationToken>,
+    /// The clusters each listener or route configuration mentions; computed lazily, when a stream has to wait for a
+    /// cluster.
+    references: Mutex<HashMap<(ResourceType, Arc<str>), Names>>,
+    /// Set once any proxy has replied to everything that this snapshot changed for it.
+    applied: CancellationToken,
+    /// The results of [`Self::annotated`] and [`Self::with_metadata`].
+    annotated: OnceLock<XdsResources>,
+    with_metadata: OnceLock<Arc<Self>>,
+}
+
+/// The metadata that names the objects behind a fleet's routes, clusters and endpoints.
+#[derive(Clone, Debug)]
+pub struct FleetMetadata {
+    /// The resources as they were translated, with all metadata.
+    pub translated: Arc<XdsResources>,
+    /// Whether something in the fleet can read the metadata, so that proxies get it.
+    pub has_readers: bool,
+    /// How long a replaced listener drains, if the fleet sets that.
+    pub drain_time: Option<Duration>,
+    /// What else the names on the wire depend on ([`WireCache::set_service_backends`]).
+    pub service_backends: Arc<BTreeSet<ObjectKey>>,
+}
+
+impl FleetMetadata {
+    /// That of a `table` that is sent as it is, and has no known reader.
+    fn within(table: &Arc<XdsResources>) -> Self {
+        Self {
+            translated: Arc::clone(table),
+            has_readers: false,
+            drain_time: None,
+            service_backends: Arc::default(),
+        }
+    }
+
+    fn equals(&self, other: &Self) -> bool {
+        let Self {
+            translated,
+            has_readers,
+            drain_time,
+            service_backends: _,
+        } = other;
+        self.translated.has_versions_of(translated)
+            && self.has_readers == *has_readers
+            && self.drain_time == *drain_time
+    }
+}
+
+/// Names of resources, shared between streams.
+pub type Names = Arc<[Arc<str>]>;
+
+impl Snapshot {
+    /// The snapshot of `table` for the fleet `ir_key`.
+    pub fn new(ir_key: Arc<str>, table: Arc<XdsResources>, published_at: SystemTime) -> Self {
+        Self {
+            ir_key,
+            version: table.version(),
+            published_at,
+            metadata: FleetMetadata::within(&table),
+            table,
+            envoy: None,
+            rate_limit_wait: None,
+            references: Mutex::default(),
+            applied: CancellationToken::new(),
+            annotated: OnceLock::new(),
+            with_metadata: OnceLock::new(),
+        }
+    }
+
+    /// The resources for reports: with their usual names and all metadata, and with the versions that proxies get and
+    /// acknowledge.
+    pub fn annotated(&self) -> &XdsResources {
+        self.annotated.get_or_init(|| {
+            let mut annotated = XdsResources::default();
+            for kind in ResourceType::ALL {
+                for sent in self.table.of(kind).iter() {
+                    let translated = self.metadata.translated.of(kind).get(usual_name(&sent.name));
+                    annotated.of_mut(kind).insert(Arc::new(Resource {
+                        version: sent.version,
+                        ..Resource::clone(translated.unwrap_or(sent))
+                    }));
+                }
+            }
+            annotated
+        })
+    }
+
+    /// The resources as proxies get them while they need the metadata. The first call may copy all of them.
+    pub fn table_with_metadata(&self) -> Arc<XdsResources> {
+        Arc::clone(&self.with_metadata().table)
+    }
+
+    /// This snapshot for a proxy that still needs the metadata. Applying it counts as applying this one.
+    pub(crate) fn with_metadata(&self) -> Arc<Self> {
+        let with_metadata = self.with_metadata.get_or_init(|| {
+            let translated = &self.metadata.translated;
+            let table = if self.metadata.has_readers {
+                Arc::clone(&self.table)
+            } else {
+                let mut wire = WireCache::default();
+                wire.set_service_backends(&self.metadata.service_backends);
+                // A fleet that changes its bootstrap has readers.
+                wire.update_with_metadata(translated, "")
+            };
+            Arc::new(Self {
+                applied: self.applied.clone(),
+                ..self.with_tables(table, Arc::clone(translated))
+            })
+        });
+        Arc::clone(with_metadata)
+    }
+
+    /// A snapshot like this one, which sends `table` for the resources `translated`.
+    pub(crate) fn with_tables(&self, table: Arc<XdsResources>, translated: Arc<XdsResources>) -> Self {
+        Self {
+            envoy: self.envoy,
+            metadata: FleetMetadata {
+                translated,
+                ..self.metadata.clone()
+            },
+            ..Self::new(Arc::clone(&self.ir_key), table, self.published_at)
+        }
+    }
+
+    /// Records that a proxy has nothing left to receive, ACK or NACK of this snapshot.
+    pub fn mark_applied(&self) {
+        self.applied.cancel();
+    }
+
+    /// The clusters of this snapshot that `resource`, one of its own, mentions. Computed once, for all streams.
+    pub fn clusters_of(&self, kind: ResourceType, resource: &Resource) -> Names {
+        let key = (kind, Arc::clone(&resource.name));
+        let mut references = self.references.lock().unwrap_or_else(PoisonError::into_inner);
+        let clusters = self.table.of(ResourceType::Cluster);
+        let found = references
+            .entry(key)
+            .or_insert_with(|| mentioned_names(resource, clusters).into());
+        Arc::clone(found)
+    }
+
+    /// The route configurations that `listener` asks for.
+    pub fn routes_of(&self, listener: &Resource) -> Vec<Arc<Resource>> {
+        let routes = self.table.of(ResourceType::Route);
+        let names = mentioned_names(listener, routes);
+        names.iter().filter_map(|name| routes.get(name).cloned()).collect()
+    }
+}
+
+/// The names of the `candidates` that `resource` mentions.
+fn mentioned_names(resource: &Resource, candidates: &ResourcesOfType) -> Vec<Arc<str>> {
+    mentioned(&resource.body, |name| Some(Arc::clone(&candidates.get(name)?.name)))
+}
+
+/// What a publication did.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PublishResult {
+    /// What proxies get is unchanged.
+    Unchanged,
+    /// Every follower of this key sees the new snapshot.
+    Replaced,
+    /// The key had no snapshot before.
+    Created,
+}
+
+impl PublishResult {
+    const fn new(had_snapshot: bool, is_changed: bool) -> Self {
+        if !had_snapshot {
+            Self::Created
+        } else if is_changed {
+            Self::Replaced
+        } else {
+            Self::Unchanged
+        }
+    }
+}
+
+/// The snapshots of all fleets. Clones share their content.
+#[derive(Clone, Debug, Default)]
+pub struct SnapshotCache {
+    slots: Arc<Mutex<BTreeMap<Arc<str>, Slot>>>,
+}
+
+#[derive(Debug)]
+struct Slot {
+    sender: watch::Sender<Option<Arc<Snapshot>>>,
+    /// False when the key was removed (or never published) and only its followers keep the slot alive.
+    live: bool,
+}
+
+/// One reader's view of one key: `None` until the first snapshot, afterwards the latest one.
+pub type SnapshotWatch = watch::Receiver<Option<Arc<Snapshot>>>;
+
+impl SnapshotCache {
+    /// An empty cache.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Replaces the snapshot of `ir_key`, if `table` differs from it; `at` is the time of publication.
+    pub fn publish(&self, ir_key: &Arc<str>, table: Arc<XdsResources>, at: SystemTime) -> PublishResult {
+        self.publish_snapshot(Snapshot::new(Arc::clone(ir_key), table, at))
+    }
+
+    /// Replaces the snapshot of a fleet, if `snapshot` differs from it.
+    pub fn publish_snapshot(&self, mut snapshot: Snapshot) -> PublishResult {
+        self.with_slots(|slots| {
+            let slot = slots.entry(Arc::clone(&snapshot.ir_key)).or_insert_with(Slot::empty);
+            let was_live = std::mem::replace(&mut slot.live, true);
+
+            let equal = slot.snapshot().filter(|current| current.table == snapshot.table);
+            let is_changed = equal.is_none();
+            if let Some(current) = equal {
+                // An equal table is published again only for its metadata, or for older proxies that may wait for it.
+                if snapshot.envoy >= current.envoy && snapshot.metadata.equals(&current.metadata) {
+                    return PublishResult::new(was_live, false);
+                }
+                snapshot.envoy = snapshot.envoy.min(current.envoy);
+                snapshot.published_at = current.published_at;
+            }
+            slot.sender.send_replace(Some(Arc::new(snapshot)));
+            PublishResult::new(was_live, is_changed)
+        })
+    }
+
+    /// Forgets `ir_key`: proxies that are connected get an empty snapshot, so that they stop serving. New ones wait.
+    /// Returns whether there was something to forget.
+    pub fn remove(&self, ir_key: &str, at: SystemTime) -> bool {
+        self.with_slots(|slots| {
+            let Some(slot) = slots.get_mut(ir_key) else {
+                return false;
+            };
+            let was_live = std::mem::replace(&mut slot.live, false);
+            if slot.sender.receiver_count() == 0 {
+                slots.remove(ir_key);
+            } else if was_live {
+                let empty = Snapshot::new(Arc::from(ir_key), Arc::new(XdsResources::default()), at);
+                slot.sender.send_replace(Some(Arc::new(empty)));
+            }
+            was_live
+        })
+    }
+
+    /// The current snapshot of `ir_key`.
+    pub fn get(&self, ir_key: &str) -> Option<Arc<Snapshot>> {
+        self.with_slots(|slots| slots.get(ir_key).filter(|slot| slot.live).and_then(Slot::snapshot))
+    }
+
+    /// Completes when a proxy has applied the current snapshot of `ir_key`, or at once if none is connected.
+    pub async fn applied(&self, ir_key: &str) {
+        let followed = self.with_slots(|slots| {
+            let slot = slots.get(ir_key).filter(|slot| slot.sender.receiver_count() > 0)?;
+            slot.sender.borrow().as_ref().map(|snapshot| snapshot.applied.clone())
+        });
+        if let Some(applied) = followed {
+            applied.cancelled().await;
+        }
+    }
+
+    /// All keys that have a snapshot, in order.
+    pub fn keys(&self) -> Vec<Arc<str>> {
+        self.with_slots(|slots| {
+            slots
+                .iter()
+                .filter(|(_, slot)| slot.live)
+                .map(|(key, _)| Arc::clone(key))
+                .collect()
+        })
+    }
+
+    /// Follows `ir_key`, which need not exist yet. A slow follower misses snapshots, never the latest.
+    pub fn follow(&self, ir_key: &Arc<str>) -> SnapshotWatch {
+        self.with_slots(|slots| {
+            slots.retain(|_, slot| slot.live || slot.sender.receiver_count() > 0);
+            slots
+                .entry(Arc::clone(ir_key))
+                .or_insert_with(Slot::empty)
+                .sender
+                .subscribe()
+        })
+    }
+
+    fn with_slots<T>(&self, work: impl FnOnce(&mut BTreeMap<Arc<str>, Slot>) -> T) -> T {
+        work(&mut self.slots.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+impl Slot {
+    fn empty() -> Self {
+        Self {
+            sender: watch::Sender::new(None),
+            live: false,
+        }
+    }
+
+    fn snapshot(&self) -> Option<Arc<Snapshot>> {
+        self.sender.borrow().clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn table(body: &'static [u8]) -> Arc<XdsResources> {
+        let mut table = XdsResources::default();
+        table
+            .of_mut(ResourceType::Cluster)
+            .insert(Arc::new(Resource::new("a", body)));
+        Arc::new(table)
+    }
+
+    fn key() -> Arc<str> {
+        Arc::from("infra/edge")
+    }
+
+    const AT: SystemTime = SystemTime::UNIX_EPOCH;
+
+    #[test]
+    fn snapshot_watch_gets_the_latest_and_skips_equal_content() {
+        let cache = SnapshotCache::new();
+        let mut follower = cache.follow(&key());
+        assert!(follower.borrow_and_update().is_none());
+        assert_eq!(cache.publish(&key(), table(b"1"), AT), PublishResult::Created);
+        assert_eq!(cache.publish(&key(), table(b"2"), AT), PublishResult::Replaced);
+        assert_eq!(follower.has_changed().ok(), Some(true));
+        assert_eq!(
+            follower
+                .borrow_and_update()
+                .as_ref()
+                .map(|snapshot| snapshot.table.clone()),
+            Some(table(b"2"))
+        );
+        assert_eq!(cache.publish(&key(), table(b"2"), AT), PublishResult::Unchanged);
+        assert_eq!(follower.has_changed().ok(), Some(false));
+    }
+
+    #[test]
+    fn unchanged_snapshot_keeps_its_oldest_envoy_version() {
+        let cache = SnapshotCache::new();
+        let old = Some(EnvoyVersion::OLDEST);
+        let new = Some(EnvoyVersion::DEFAULT);
+        let snapshot = |envoy, body| Snapshot {
+            envoy,
+            ..Snapshot::new(key(), table(body), AT)
+        };
+        cache.publish_snapshot(snapshot(new, b"1"));
+        let mut follower = cache.follow(&key());
+        let mut publish = |envoy, body| {
+            let published = cache.publish_snapshot(snapshot(envoy, body));
+            let is_notified = follower.has_changed().unwrap();
+            (
+                published,
+                is_notified,
+                follower.borrow_and_update().as_ref().unwrap().envoy,
+            )
+        };
+        assert_eq!(publish(old, b"1"), (PublishResult::Unchanged, true, old));
+        assert_eq!(publish(new, b"1"), (PublishResult::Unchanged, false, old));
+        assert_eq!(publish(new, b"2"), (PublishResult::Replaced, true, new));
+    }
+
+    #[test]
+    fn change_of_unsent_metadata_reaches_reports_and_keeps_all_versions() {
+        let cache = SnapshotCache::new();
+        let publish = |translated, at| {
+            let mut snapshot = Snapshot::new(key(), table(b"1"), at);
+            snapshot.metadata.translated = table(translated);
+            cache.publish_snapshot(snapshot)
+        };
+        assert_eq!(publish(b"1 old", AT), PublishResult::Created);
+        assert_eq!(publish(b"1 new", SystemTime::now()), PublishResult::Unchanged);
+
+        let snapshot = cache.get(&key()).unwrap();
+        let cluster = snapshot.annotated().of(ResourceType::Cluster).get("a").unwrap();
+        assert_eq!(&*cluster.body, b"1 new");
+        assert!(snapshot.annotated().has_versions_of(&table(b"1")));
+        assert_eq!(snapshot.published_at, AT);
+    }
+
+    #[test]
+    fn removal_empties_connected_proxies_and_new_ones_wait() {
+        let cache = SnapshotCache::new();
+        cache.publish(&key(), table(b"1"), AT);
+        let connected = cache.follow(&key());
+        assert!(cache.remove("infra/edge", AT));
+        assert!(!cache.remove("infra/edge", AT));
+        assert_eq!(
+            connected
+                .borrow()
+                .as_ref()
+                .map(|snapshot| XdsResources::clone(&snapshot.table)),
+            Some(XdsResources::default())
+        );
+        assert!(cache.get("infra/edge").is_none());
+        assert!(cache.keys().is_empty());
+        drop(connected);
+        assert!(cache.follow(&key()).borrow().is_none());
+    }
+
+    #[test]
+    fn a_removed_key_can_come_back_with_the_same_content() {
+        let cache = SnapshotCache::new();
+        let connected = cache.follow(&key());
+        cache.publish(&key(), table(b"1"), AT);
+        cache.remove("infra/edge", AT);
+        assert_eq!(cache.publish(&key(), table(b"1"), AT), PublishResult::Created);
+        assert_eq!(
+            connected.borrow().as_ref().map(|snapshot| snapshot.table.clone()),
+            Some(table(b"1"))
+        );
+    }
+}

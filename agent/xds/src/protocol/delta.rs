@@ -1,0 +1,87 @@
+//! Delta (incremental) xDS: requests subscribe and unsubscribe names, responses carry only what changed.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use bytes::Bytes;
+use envoy_types::pb::envoy::service::discovery::v3::DeltaDiscoveryRequest;
+use gateway_xds::table::{Resource, ResourceType};
+
+use crate::protocol::stream::{ProxyReply, TypeState, XdsStream};
+
+/// Handles one request for `kind`.
+pub fn on_request(
+    stream: &mut XdsStream,
+    kind: ResourceType,
+    request: &DeltaDiscoveryRequest,
+    now: Instant,
+) -> Option<ProxyReply> {
+    let snapshot = stream.snapshot.clone();
+    let (state, is_first) = stream.type_state(kind);
+    let change = state.subscription.change(
+        kind,
+        is_first,
+        &request.resource_names_subscribe,
+        &request.resource_names_unsubscribe,
+    );
+
+    if is_first {
+        note_initial_versions(state, request);
+        if let Some(snapshot) = &snapshot {
+            state.recognise(snapshot.table.of(kind));
+        }
+        // Envoy resets its reconnect backoff only on receiving a message, so an up-to-date proxy gets an empty
+        // response. Otherwise each stream that ends without one would double its next reconnect delay (up to 30 s).
+        state.owes_response = state.subscription.is_wildcard();
+    } else if change.wildcard_began {
+        state.owes_response = true;
+    }
+
+    let is_reconnect = is_first && !request.initial_resource_versions.is_empty();
+    for name in &change.added {
+        if is_reconnect && state.known.get(name).is_some() {
+            continue;
+        }
+        // A name that is asked for again has to be answered again: the client may have forgotten it.
+        state.requested.insert(Arc::clone(name));
+        state.rejected.remove(name);
+    }
+    if is_reconnect {
+        if kind == ResourceType::Cluster {
+            stream.retention.reported = Some(state.known.clone());
+        }
+        stream.resumed_at.get_or_insert(now);
+    }
+
+    stream.apply_subscription_change(kind, change);
+    if is_first {
+        stream.catch_up(kind);
+    }
+
+    if request.response_nonce.is_empty() {
+        return None;
+    }
+    let error = request.error_detail.as_ref().map(|status| status.message.as_str());
+    Some(stream.on_reply(kind, &request.response_nonce, error, now))
+}
+
+/// Records the subscribed resources that the client has from an earlier stream.
+fn note_initial_versions(state: &mut TypeState, request: &DeltaDiscoveryRequest) {
+    state.has_new_initial_versions = true;
+    for (name, version) in &request.initial_resource_versions {
+        if state.subscription.wants(name) {
+            state.known.insert(Arc::new(held_by_client(name, version)));
+        }
+    }
+}
+
+/// A placeholder for a resource the client reports having. Its content is known only if its version is the one we would
+/// send ([`TypeState::recognise`]).
+fn held_by_client(name: &str, version: &str) -> Resource {
+    Resource {
+        name: Arc::from(name),
+        // A version in another format is from another control plane. 0 differs from ours, so the resource is resent.
+        version: u64::from_str_radix(version, 16).unwrap_or(0),
+        body: Bytes::new(),
+    }
+}

@@ -1,0 +1,226 @@
+//! Which changes of one type have to wait on an ordered stream (ADS), and until when.
+//!
+//! Clusters and endpoints are never held. A listener or route configuration that mentions a cluster which was sent and
+//! is not acknowledged waits for the acknowledgement: Envoy gives it once the cluster is warm. Every wait for a reply
+//! has a limit, mostly [`StreamOptions::hold_limit`](crate::protocol::stream::StreamOptions::hold_limit).
+//! `retention` says when resources are removed.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
+use gateway_xds::{HASH_MARK, usual_name};
+
+use crate::cache::Snapshot;
+use crate::protocol::hold::{Hold, HoldReason};
+use crate::protocol::references::may_mention;
+use crate::protocol::stream::{RESUME_PAUSE, XdsStream};
+
+/// How many unready clusters are searched for one by one, before all references of a resource are collected.
+const SEARCHES: usize = 16;
+
+/// How long a busy proxy may take to ask for clusters or their endpoints. Until it has, routes to them can only fail.
+const BUSY_LIMIT: Duration = Duration::from_mins(2);
+
+/// The waits that apply to one type right now. The default holds nothing.
+#[derive(Default)]
+pub(super) struct PushGate {
+    /// Whether the proxy keeps what the snapshot no longer has.
+    pub(super) retains: bool,
+    /// Clusters that listeners and routes must not rely on yet, each with the hold on an update that mentions it.
+    unready: BTreeMap<Arc<str>, Hold>,
+    /// A hold on all updates.
+    updates: Option<Hold>,
+    /// A hold on the updates that mention a name with a hash, while it is unknown which clusters the proxy has.
+    unreported_clusters: Option<Hold>,
+    /// Route configurations that the proxy has in an older version, each with the hold on a listener that returns to it.
+    outdated_routes: BTreeMap<Arc<str>, Hold>,
+    /// The route configurations that the proxy has, where a listener may need another one.
+    routes: Option<ResourcesOfType>,
+}
+
+impl XdsStream {
+    /// The waits that apply to `kind`.
+    pub(super) fn gate(&self, kind: ResourceType, snapshot: &Snapshot, now: Instant) -> PushGate {
+        if !self.options.ordered {
+            return PushGate::default();
+        }
+
+        let mut gate = PushGate {
+            retains: self.retains(kind),
+            ..PushGate::default()
+        };
+        if matches!(kind, ResourceType::Listener | ResourceType::Route) {
+            gate.unready = self.unready_clusters(snapshot, now);
+            if !self.types.contains_key(&ResourceType::Cluster) {
+                // Envoy doesn't ask for clusters while one is warming.
+                gate.unreported_clusters = self.after_reconnect(BUSY_LIMIT, now);
+            }
+        }
+        if kind == ResourceType::Listener {
+            gate.updates = self.wait_for_metadata(now);
+            gate.outdated_routes = self.outdated_routes(snapshot, now);
+            gate.routes = self.types.get(&ResourceType::Route).map(|state| state.known.clone());
+        }
+        gate
+    }
+
+    /// A hold for the time `limit` after the proxy has reconnected.
+    fn after_reconnect(&self, limit: Duration, now: Instant) -> Option<Hold> {
+        let until = self.resumed_at? + limit;
+        (now < until).then_some(Hold::on_update(HoldReason::JustReconnected, Some(until)))
+    }
+
+    /// The route configurations that a listener must not return to yet. A draining listener keeps its routes in the
+    /// proxy, and a new listener that names them serves them at once, however old they are.
+    fn outdated_routes(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, Hold> {
+        let mut outdated = BTreeMap::new();
+        for wanted in snapshot.table.of(ResourceType::Route).iter() {
+            if let Some(hold) = self.wait_for_routes(wanted, now) {
+                outdated.insert(Arc::clone(&wanted.name), hold);
+            }
+        }
+        outdated
+    }
+
+    fn wait_for_routes(&self, wanted: &Resource, now: Instant) -> Option<Hold> {
+        if self.has_unreported_routes() {
+            return self.after_reconnect(RESUME_PAUSE, now);
+        }
+        let routes = self.types.get(&ResourceType::Route)?;
+        if !routes.subscription.wants(&wanted.name) {
+            return None;
+        }
+        let because = HoldReason::RoutesNotAcknowledged(Arc::clone(&wanted.name));
+        if routes
+            .known
+            .get(&wanted.name)
+            .is_none_or(|known| known.version != wanted.version)
+        {
+            // They are sent next, have their own wait, or were rejected.
+            return Some(Hold::on_update(because, None));
+        }
+        let mut flights = routes.in_flight.iter();
+        let flight = flights.rfind(|flight| flight.items.iter().any(|item| item.name == wanted.name))?;
+        let until = flight.sent_at + self.options.hold_limit;
+        (now < until).then_some(Hold::on_update(because, Some(until)))
+    }
+
+    /// The clusters that traffic must not be routed to yet.
+    fn unready_clusters(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, Hold> {
+        let mut unready = BTreeMap::new();
+        let Some(clusters) = self.types.get(&ResourceType::Cluster) else {
+            return unready;
+        };
+        let limit = self.options.hold_limit;
+
+        // Envoy ACKs no cluster while any is warming. Once one is stuck, a missing ACK proves nothing about the others,
+        // so the ACK of their endpoints is used instead.
+        let is_any_stuck = clusters.in_flight.iter().any(|flight| now >= flight.sent_at + limit);
+        for flight in &clusters.in_flight {
+            let is_overdue = now >= flight.sent_at + limit;
+            let until = flight.sent_at + if is_overdue { BUSY_LIMIT } else { limit };
+            if now >= until {
+                continue;
+            }
+            for update in flight.items.iter().filter(|item| item.after.is_some()) {
+                let is_given_up = is_overdue && !self.has_namesake(&update.name);
+                if is_given_up || (is_any_stuck && self.has_endpoints(snapshot, &update.name)) {
+                    continue;
+                }
+                let because = HoldReason::ClusterNotAcknowledged(Arc::clone(&update.name));
+                unready.insert(Arc::clone(&update.name), Hold::on_update(because, Some(until)));
+            }
+        }
+
+        // The proxy keeps its last good routes while it rejects the replacement of a cluster. A new cluster is not waited
+        // for: requests to it fail, but all other changes to the route configuration take effect.
+        for name in clusters.rejected.keys() {
+            if clusters.known.get(name).is_none() && self.has_namesake(name) {
+                let because = HoldReason::ClusterRejected(Arc::clone(name));
+                unready.insert(Arc::clone(name), Hold::on_update(because, None));
+            }
+        }
+
+        // One of these suspects was rejected, and the others are resent shortly.
+        for group in &clusters.suspects {
+            let until = group.since + limit;
+            for name in &group.names {
+                if now < until && clusters.known.get(name).is_none() {
+                    let because = HoldReason::ClusterRejected(Arc::clone(name));
+                    unready.insert(Arc::clone(name), Hold::on_update(because, Some(until)));
+                }
+            }
+        }
+        unready
+    }
+
+    /// Whether the proxy acknowledged the endpoints of the cluster `name`, or it has none to wait for.
+    fn has_endpoints(&self, snapshot: &Snapshot, name: &str) -> bool {
+        let assignments = snapshot.table.of(ResourceType::Endpoints);
+        let Some(Resource { name, .. }) = assignments.by_usual_name(usual_name(name)).next().map(Arc::as_ref) else {
+            return true;
+        };
+        let Some(endpoints) = self.types.get(&ResourceType::Endpoints) else {
+            return false;
+        };
+        endpoints.known.get(name).is_some() && !endpoints.requested.contains(name) && !endpoints.is_in_flight(name)
+    }
+}
+
+impl PushGate {
+    /// The hold on an update, if any. `older` is the version that the proxy has, which serves until this one can.
+    pub(super) fn holds_update(
+        &self,
+        snapshot: &Snapshot,
+        kind: ResourceType,
+        resource: &Resource,
+        older: Option<&Arc<Resource>>,
+    ) -> Option<Hold> {
+        if let Some(hold) = &self.updates {
+            return Some(hold.clone());
+        }
+        if let Some(hold) = &self.unreported_clusters
+            && memchr::memmem::find(&resource.body, HASH_MARK.as_bytes()).is_some()
+        {
+            return Some(hold.clone());
+        }
+        for (routes, hold) in &self.outdated_routes {
+            if may_mention(&resource.body, routes) && older.is_none_or(|older| !may_mention(&older.body, routes)) {
+                return Some(hold.clone());
+            }
+        }
+        if self.unready.is_empty() {
+            return None;
+        }
+        if let Some(hold) = self.wait_for_clusters(snapshot, kind, resource) {
+            return Some(hold.clone());
+        }
+
+        // A listener that refers to a new route configuration times out waiting for it, and then has no routes.
+        let known_routes = older.and(self.routes.as_ref())?;
+        for routes in snapshot.routes_of(resource) {
+            if known_routes.get(&routes.name).is_none()
+                && let Some(hold) = self.wait_for_clusters(snapshot, ResourceType::Route, &routes)
+            {
+                return Some(hold.clone());
+            }
+        }
+        None
+    }
+
+    /// The hold on `resource`, if it mentions an unready cluster.
+    fn wait_for_clusters(&self, snapshot: &Snapshot, kind: ResourceType, resource: &Resource) -> Option<&Hold> {
+        for (cluster, hold) in self.unready.iter().take(SEARCHES) {
+            if may_mention(&resource.body, cluster) {
+                return Some(hold);
+            }
+        }
+        if self.unready.len() <= SEARCHES {
+            return None;
+        }
+        let clusters = snapshot.clusters_of(kind, resource);
+        clusters.iter().find_map(|cluster| self.unready.get(cluster))
+    }
+}

@@ -1,0 +1,17 @@
+//! The protocol without IO: what was asked for, what may go out now, what has to wait.
+
+pub(crate) mod addresses;
+pub mod delta;
+mod gate;
+pub mod hold;
+pub(crate) mod metadata;
+mod names;
+pub mod push;
+pub mod references;
+pub mod rejection;
+pub(crate) mod retention;
+pub mod sotw;
+pub(crate) mod startup;
+pub mod stream;
+pub mod subscription;
+pub mod wire;

@@ -1,0 +1,176 @@
+//! Parses a rejection (NACK): which of the response's resources Envoy names, and whether it applied the others.
+
+use std::sync::Arc;
+
+use gateway_envoy_process::nack::taken_address;
+
+/// What can be read from the text of a rejection.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ParsedNack {
+    /// The resources of the response that the text names as rejected. Empty: it names none.
+    pub rejected_names: Vec<Arc<str>>,
+    /// Whether Envoy applied the rest of the response. It does so for clusters and listeners that it rejects one by
+    /// one; in every other case nothing after the first error was looked at.
+    pub rest_applied: bool,
+}
+
+/// The prefixes of Envoy's error when it processed a response resource by resource (`cds_api_helper.cc`, `lds_api.cc`).
+const PER_RESOURCE_PREFIXES: [&str; 2] = [
+    "Error adding/updating cluster(s) ",
+    "Error adding/updating listener(s) ",
+];
+
+/// The suffix Envoy appends when it truncates an error longer than 4,096 bytes (`Utility::truncateGrpcStatusMessage`).
+const TRUNCATION_SUFFIX: &str = "...(truncated)";
+
+/// Parses `text`, Envoy's error message for a response that carried `names`.
+pub fn read(text: &str, names: &[Arc<str>]) -> ParsedNack {
+    if let [only] = names {
+        return ParsedNack {
+            rejected_names: vec![Arc::clone(only)],
+            rest_applied: true,
+        };
+    }
+    if let Some(list) = per_resource_errors(text) {
+        // Each entry is `NAME: message`, separated by ", " or a line break; a message may contain either.
+        let rejected_names: Vec<_> = names.iter().filter(|name| is_entry(list, name)).cloned().collect();
+        if !rejected_names.is_empty() {
+            // A truncated list may omit further rejected resources.
+            return ParsedNack {
+                rejected_names,
+                rest_applied: !text.ends_with(TRUNCATION_SUFFIX),
+            };
+        }
+    }
+    ParsedNack {
+        rejected_names: names.iter().filter(|name| is_word(text, name)).cloned().collect(),
+        rest_applied: false,
+    }
+}
+
+/// The list of errors in `text`, if Envoy processed the response resource by resource.
+fn per_resource_errors(text: &str) -> Option<&str> {
+    let text = text.trim_start();
+    PER_RESOURCE_PREFIXES
+        .iter()
+        .find_map(|prefix| text.strip_prefix(prefix))
+}
+
+/// Whether `text` rejects the listener `name` because its port is in use, which may be temporary.
+pub fn is_port_in_use(text: &str, name: &str) -> bool {
+    // Each listener has a line of its own, unless there is only one.
+    let is_about_one_listener = per_resource_errors(text).is_none();
+    text.lines()
+        .filter(|line| taken_address(line).is_some())
+        .any(|line| is_about_one_listener || is_word(line, name))
+}
+
+/// Whether `name` heads one of the entries of `list`.
+fn is_entry(list: &str, name: &str) -> bool {
+    list.match_indices(name).any(|(at, _)| {
+        let (before, after) = around(list, at, name.len());
+        (before.is_empty() || before.ends_with(", ") || before.ends_with('\n')) && after.starts_with(": ")
+    })
+}
+
+/// Whether `name` occurs in `text` other than as part of a longer name.
+fn is_word(text: &str, name: &str) -> bool {
+    if name.is_empty() {
+        return false;
+    }
+    text.match_indices(name).any(|(at, _)| {
+        let (before, after) = around(text, at, name.len());
+        // A dot continues the name only if more of a name follows. Otherwise it ends a sentence.
+        let after = after.strip_prefix('.').unwrap_or(after);
+        !before.ends_with(is_name_character) && !after.starts_with(is_name_character)
+    })
+}
+
+fn is_name_character(character: char) -> bool {
+    character.is_alphanumeric() || matches!(character, '/' | '-' | '_' | '.')
+}
+
+/// The text before and after the `length` bytes at `at`.
+fn around(text: &str, at: usize, length: usize) -> (&str, &str) {
+    (
+        text.get(..at).unwrap_or_default(),
+        text.get(at.saturating_add(length)..).unwrap_or_default(),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(text: &str, names: &[&str]) -> (Vec<String>, bool) {
+        let names: Vec<Arc<str>> = names.iter().map(|name| Arc::from(*name)).collect();
+        let ParsedNack {
+            rejected_names,
+            rest_applied,
+        } = read(text, &names);
+        (rejected_names.iter().map(ToString::to_string).collect(), rest_applied)
+    }
+
+    #[test]
+    fn per_resource_nack_identifies_listeners_and_clusters() {
+        let text = "Error adding/updating listener(s) infra/edge/http: duplicate address\n\
+                    infra/edge/https: bad key\n";
+        assert_eq!(
+            parse(text, &["infra/edge/http", "infra/edge/https", "infra/edge/tcp"]),
+            (vec!["infra/edge/http".into(), "infra/edge/https".into()], true)
+        );
+        let text = "Error adding/updating cluster(s) a/b: no such host, c: unknown";
+        assert_eq!(
+            parse(text, &["a", "a/b", "b", "c", "d"]),
+            (vec!["a/b".into(), "c".into()], true)
+        );
+    }
+
+    #[test]
+    fn truncated_nack_does_not_prove_the_rest_was_applied() {
+        let text = "Error adding/updating listener(s) a: bad key\nb: ba...(truncated)";
+        assert_eq!(parse(text, &["a", "b", "c"]), (vec!["a".into(), "b".into()], false));
+    }
+
+    #[test]
+    fn nack_of_a_single_resource_blames_it_without_its_name() {
+        assert_eq!(
+            parse("missing closing ): a(", &["infra/edge/http"]),
+            (vec!["infra/edge/http".into()], true)
+        );
+    }
+
+    #[test]
+    fn name_in_free_text_nack_is_blamed_and_the_rest_is_not_applied() {
+        assert_eq!(
+            parse(
+                "route config infra/edge/http is bad.",
+                &["infra/edge", "infra/edge/http"]
+            )
+            .0,
+            ["infra/edge/http"]
+        );
+        assert_eq!(parse("duplicate cluster a.", &["a", "b"]), (vec!["a".into()], false));
+    }
+
+    #[test]
+    fn port_in_use_is_distinguished_from_other_listener_errors() {
+        let text = "Error adding/updating listener(s) infra/edge/http: cannot bind '0.0.0.0:10080': Address already in use\n\
+                    infra/edge/https: bad key\n";
+        assert!(is_port_in_use(text, "infra/edge/http"));
+        assert!(!is_port_in_use(text, "infra/edge/https"));
+        assert!(is_port_in_use(
+            "cannot bind '0.0.0.0:10080': Address already in use",
+            "infra/edge/http"
+        ));
+        assert!(!is_port_in_use(
+            "cannot bind '0.0.0.0:80': Permission denied",
+            "infra/edge/http"
+        ));
+    }
+
+    #[test]
+    fn nack_without_a_name_blames_none_of_several_resources() {
+        assert_eq!(parse("missing closing ): a(b", &["r1", "r2"]), (vec![], false));
+    }
+}

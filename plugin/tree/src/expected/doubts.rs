@@ -1,0 +1,332 @@
+//! Decides which findings about the objects in the files rest on a partial result or an assumption.
+//!
+//! A finding rests on its own object, and on what that refers to: a parent, a backend, a target, a grant or a Secret.
+
+use std::collections::BTreeMap;
+
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_documents::pointer::{items_at, string_at, strings_at};
+use gateway_evidence::live::KindAndKey;
+use gateway_findings::catalogue::{
+    CERTIFICATE_NOT_PERMITTED, FindingType, KIND_NOT_ALLOWED, NAMESPACE_NOT_ALLOWED, NO_COMMON_HOSTNAME,
+    PATCH_NOT_APPLIED, POLICY_UNFIT, REFERENCE_NOT_PERMITTED, SHADOWED,
+};
+use gateway_reports::facts::sources::Unknowns;
+use serde_json::Value;
+
+use super::absent::{is_in, unread_anywhere, why_it_may_differ};
+use super::references::Reference;
+use crate::content::Content;
+use crate::document::{Document, field_name, field_or_null, walk};
+
+/// The findings that a ReferenceGrant is missing.
+pub(super) const OF_GRANTS: &[FindingType] = &[REFERENCE_NOT_PERMITTED, CERTIFICATE_NOT_PERMITTED];
+
+/// The findings that depend on the namespace of their object.
+const OF_NAMESPACES: &[FindingType] = &[
+    NAMESPACE_NOT_ALLOWED,
+    REFERENCE_NOT_PERMITTED,
+    CERTIFICATE_NOT_PERMITTED,
+];
+
+/// The findings that depend on the listeners of a parent, and aren't about the parentRef itself.
+const OF_LISTENERS: &[FindingType] = &[NO_COMMON_HOSTNAME, NAMESPACE_NOT_ALLOWED, KIND_NOT_ALLOWED];
+
+/// The label that Kubernetes gives every namespace.
+pub(super) const NAME_LABEL: &str = "kubernetes.io/metadata.name";
+
+/// The objects of one cluster, and what is unknown about them.
+pub(super) struct Doubts<'c> {
+    pub(super) content: &'c Content,
+    /// The document of each object in the files.
+    pub(super) documents: &'c BTreeMap<KindAndKey, Document>,
+    pub(super) unknowns: &'c mut Unknowns,
+}
+
+pub(super) fn is_route(document: &Document) -> bool {
+    document.is_of_gateway() && document.kind.ends_with("Route")
+}
+
+/// Whether `reference` is a parentRef.
+pub(super) fn is_parent(reference: &Reference) -> bool {
+    matches!(field_name(&reference.path), "parentRef" | "parentRefs")
+}
+
+/// The labels that an Application gives the namespace `name`.
+pub(super) fn labels_from_argo<'c>(name: &str, content: &'c Content) -> Option<&'c Value> {
+    let mut applications = content
+        .documents
+        .iter()
+        .filter(|document| document.kind == "Application" && document.string_at("/spec/destination/namespace") == name);
+    applications.find_map(|document| {
+        document
+            .value()
+            .pointer("/spec/syncPolicy/managedNamespaceMetadata/labels")
+    })
+}
+
+/// Why a reference to `document` may have another result in the cluster.
+fn why_referent_is_uncertain(document: &Document) -> Option<String> {
+    if let Some(why) = &document.partial {
+        return Some(why_it_may_differ(document, why));
+    }
+    let decides_references = |path: &str| {
+        let is_of_port = path.starts_with("spec.ports") || path.starts_with("spec.listeners");
+        let is_matched = matches!(field_name(path), "name" | "port" | "protocol") && !path.contains(".tls.");
+        is_of_port && (is_matched || path.contains("allowedRoutes"))
+    };
+    let (path, _) = document
+        .unknown_fields
+        .iter()
+        .find(|(path, _)| decides_references(path))?;
+    Some(format!(
+        "{path} of {} has a variable without a value",
+        document.reported()
+    ))
+}
+
+/// Whether a listener of `parent` selects namespaces by a label that Kubernetes doesn't set.
+fn selects_by_own_label(parent: &Document) -> bool {
+    let mut found = false;
+    walk(field_or_null(&parent.read_value(), "spec"), "", &mut |path, value| {
+        if path.ends_with("selector.matchLabels") {
+            let mut labels = value.as_object().into_iter().flatten();
+            found |= labels.any(|(label, _)| label != NAME_LABEL);
+        } else if path.contains("selector.matchExpressions") && field_name(path) == "key" {
+            found |= value.as_str() != Some(NAME_LABEL);
+        }
+    });
+    found
+}
+
+impl Doubts<'_> {
+    /// Adds the doubts about each object, and about each of its `references`.
+    pub(super) fn add_all(&mut self, references: &[Reference]) {
+        for (id, document) in self.documents {
+            self.add_own(id, document);
+            if document.is_of_gateway() && document.kind.ends_with("Policy") {
+                self.add_of_policy(id, document);
+            }
+        }
+
+        let mut selects_by_label = BTreeMap::new();
+        for reference in references {
+            self.add_of_grant(reference);
+            let id = (reference.kind.names().kind.to_owned(), reference.key.clone());
+            let Some(referent) = self.documents.get(&id) else {
+                continue;
+            };
+            if let Some(why) = why_referent_is_uncertain(referent) {
+                self.unknowns.add_doubt(&reference.from, &reference.path, &[], &why);
+                if is_parent(reference) {
+                    self.unknowns.add_doubt(&reference.from, "", OF_LISTENERS, &why);
+                }
+            }
+            if is_parent(reference)
+                && *selects_by_label
+                    .entry(id)
+                    .or_insert_with(|| selects_by_own_label(referent))
+            {
+                self.add_of_namespace_labels(&reference.from);
+            }
+        }
+        self.add_of_rival_policies(references);
+        self.add_of_rival_routes();
+    }
+
+    /// A Route may be shadowed only by a partial one that has the same hostname. Without hostnames, a Route has any.
+    fn add_of_rival_routes(&mut self) {
+        let routes = self.documents.iter().filter(|(_, document)| is_route(document));
+        let hostnames = |route: &Document| -> Vec<String> {
+            strings_at(&route.read_value(), "/spec/hostnames")
+                .map(str::to_owned)
+                .collect()
+        };
+        let mut reasons: BTreeMap<Option<String>, String> = BTreeMap::new();
+        for (_, route) in routes.clone() {
+            let Some(why) = &route.partial else { continue };
+            let names = hostnames(route);
+            if names.is_empty() {
+                reasons.insert(None, why_it_may_differ(route, why));
+            }
+            for name in names {
+                reasons.insert(Some(name), why_it_may_differ(route, why));
+            }
+        }
+        if reasons.is_empty() {
+            return;
+        }
+
+        for (id, route) in routes {
+            let names = hostnames(route);
+            let why = if names.is_empty() {
+                reasons.values().next()
+            } else {
+                names
+                    .into_iter()
+                    .map(Some)
+                    .chain([None])
+                    .find_map(|name| reasons.get(&name))
+            };
+            if let Some(why) = why {
+                self.unknowns.add_doubt(id, "", &[SHADOWED], why);
+            }
+        }
+    }
+
+    fn add_own(&mut self, id: &KindAndKey, document: &Document) {
+        if let Some(why) = &document.partial {
+            self.unknowns.add_doubt(id, "", &[], why);
+        } else if document.has_uncertain_namespace() {
+            let (kind, key) = id;
+            let why = format!("the namespace of {kind} {} is assumed", key.name);
+            self.unknowns.add_doubt(id, "", OF_NAMESPACES, &why);
+        }
+    }
+
+    /// A selector or a patch that matches nothing may match a Route that wasn't checked.
+    fn add_of_policy(&mut self, id: &KindAndKey, policy: &Document) {
+        let (_, key) = id;
+        let manifest = policy.read_value();
+        for selector in items_at(&manifest, "/spec/targetSelectors") {
+            let namespace = selector.get("namespaces").is_none().then_some(&*key.namespace);
+            if self.may_have_more(string_at(selector, "/kind"), namespace) {
+                let fields = self.unknowns.fields.entry(id.clone()).or_default();
+                let why = "it may select an object that wasn't checked".to_owned();
+                fields.push(("spec.targetSelectors".to_owned(), why));
+            }
+        }
+
+        let patches = items_at(&manifest, "/spec/jsonPatches").len();
+        if patches == 0 || !self.may_have_more("Route", None) {
+            return;
+        }
+        for index in 0..patches {
+            for field in ["name", "operation.jsonPath", "operation.path", "operation.from"] {
+                let path = format!("spec.jsonPatches[{index}].{field}");
+                let why = "it may match the configuration of a Route that wasn't checked";
+                self.unknowns
+                    .add_doubt(id, &path, &[POLICY_UNFIT, PATCH_NOT_APPLIED], why);
+            }
+        }
+    }
+
+    /// Whether objects whose kind ends with `kind` may be missing or differ in `namespace`, or in any if that is `None`.
+    fn may_have_more(&self, kind: &str, namespace: Option<&str>) -> bool {
+        let content = self.content;
+        let is_candidate = |document: &Document| {
+            document.is_of_gateway()
+                && document.kind.ends_with(kind)
+                && namespace.is_none_or(|namespace| is_in(document, namespace))
+        };
+        let mut uncertain = content.documents.iter().filter(|document| {
+            document.partial.is_some() || document.is_approximate || document.has_uncertain_namespace()
+        });
+        if content.unchecked.iter().any(is_candidate) || (namespace.is_some() && uncertain.any(is_candidate)) {
+            return true;
+        }
+        if !kind.ends_with("Route") {
+            return !content.has_gateway();
+        }
+
+        let is_partial_route = |document: &Document| document.partial.is_some() && is_candidate(document);
+        let has_release = content.releases.iter().any(|release| {
+            release.has_unchecked_routes() && namespace.is_none_or(|namespace| release.is_unrendered_in(namespace))
+        });
+        has_release
+            || content.has_unread_routes
+            || !content.has_gateway()
+            || content.documents.iter().any(is_partial_route)
+    }
+
+    /// The ReferenceGrant for a reference to another namespace may be in a part that is partial or wasn't checked.
+    fn add_of_grant(&mut self, reference: &Reference) {
+        let Reference {
+            from,
+            path,
+            kind,
+            key,
+            value: _,
+        } = reference;
+        let (_, referrer) = from;
+        if key.namespace.is_empty() || key.namespace == referrer.namespace || is_parent(reference) {
+            return;
+        }
+        let mut why = self.possible_grant(&key.namespace);
+        // What creates an object that the files lack may create its grant too.
+        let referent = (kind.names().kind.to_owned(), key.clone());
+        if why.is_none() && !self.documents.contains_key(&referent) {
+            why = unread_anywhere(self.content);
+        }
+        if let Some(why) = why {
+            self.unknowns.add_doubt(from, path, OF_GRANTS, &why);
+            // A policy has one code for all its faults, and this field shows that the grant is missing.
+            self.unknowns
+                .add_doubt(from, &format!("{path}.namespace"), &[POLICY_UNFIT], &why);
+        }
+    }
+
+    /// Why `namespace` may have another ReferenceGrant than the files show.
+    fn possible_grant(&self, namespace: &str) -> Option<String> {
+        let content = self.content;
+        let is_grant = |document: &&Document| document.kind == "ReferenceGrant" && is_in(document, namespace);
+        if content.unchecked.iter().any(|document| is_grant(&document)) {
+            return Some(format!("a ReferenceGrant in namespace {namespace} wasn't checked"));
+        }
+        for grant in content.documents.iter().filter(is_grant) {
+            if let Some(why) = &grant.partial {
+                return Some(why_it_may_differ(grant, why));
+            }
+            if grant.has_uncertain_namespace() || !grant.unknown_fields.is_empty() {
+                return Some(format!("a field of ReferenceGrant {} is assumed", grant.name()));
+            }
+        }
+
+        let mut releases = content
+            .releases
+            .iter()
+            .filter(|release| release.is_unrendered_in(namespace));
+        let release = releases.find(|release| release.values.to_string().to_lowercase().contains("referencegrant"))?;
+        Some(format!("the chart of release {} wasn't rendered", release.name))
+    }
+
+    /// The labels of the namespace of `child`, a Route or ListenerSet, are known only if the files define them.
+    fn add_of_namespace_labels(&mut self, child: &KindAndKey) {
+        let (_, key) = child;
+        let name = &*key.namespace;
+        let why = match self.documents.get(&("Namespace".to_owned(), ObjectKey::cluster(name))) {
+            Some(namespace) if !namespace.unknown_fields.is_empty() => {
+                Some(format!("Namespace {name} has a variable without a value"))
+            }
+            Some(namespace) => namespace.partial.as_ref().map(|why| why_it_may_differ(namespace, why)),
+            None if labels_from_argo(name, self.content).is_some() => None,
+            None => Some(format!("Namespace {name} and its labels aren't in the files")),
+        };
+        if let Some(why) = why {
+            self.unknowns.add_doubt(child, "", &[NAMESPACE_NOT_ALLOWED], &why);
+        }
+    }
+
+    /// A policy may conflict only with the partial one that has the same kind and target.
+    fn add_of_rival_policies(&mut self, references: &[Reference]) {
+        let targets = references
+            .iter()
+            .filter(|reference| reference.path.starts_with("spec.targetRef"));
+        let mut reasons: BTreeMap<(&str, ObjectKind, &ObjectKey), String> = BTreeMap::new();
+        for Reference { from, kind, key, .. } in targets.clone() {
+            if let Some(policy) = self.documents.get(from)
+                && let Some(why) = &policy.partial
+            {
+                reasons.insert((&policy.kind, *kind, key), why_it_may_differ(policy, why));
+            }
+        }
+        for reference in targets {
+            let (policy_kind, _) = &reference.from;
+            if let Some(why) = reasons.get(&(policy_kind.as_str(), reference.kind, &reference.key)) {
+                self.unknowns
+                    .add_doubt(&reference.from, &reference.path, &[POLICY_UNFIT], why);
+            }
+        }
+    }
+}

@@ -1,0 +1,851 @@
+//! The objects that aren't in the files, but that something in them will create.
+//!
+//! A Secret, ConfigMap, Service, Gateway or GatewayClass gets a stand-in, so that what uses it is still checked. For other
+//! kinds, the reference is marked as unknown. A finding about an object that may exist is a warning (`absent`, `doubts`).
+
+mod absent;
+mod classes;
+mod doubts;
+pub(crate) mod gateways;
+mod references;
+pub(crate) mod releases;
+mod secrets;
+pub(crate) mod surroundings;
+pub(crate) mod templates;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gateway_api::any_object::AnyObject;
+use gateway_api::config::Config;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_documents::pointer::string_at;
+use gateway_evidence::assumed::placeholder_endpoint_slice;
+use gateway_evidence::live::KindAndKey;
+use gateway_findings::catalogue::{
+    BACKEND_INVALID, BACKEND_NOT_IN_FILES, FILTER_NOT_RESOLVED, LISTENER_CONFLICT, NO_SUCH_BACKEND,
+    NO_SUCH_CERTIFICATE, RULE_NOT_USED,
+};
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::words::list;
+use gateway_offline::other_controllers::UNKNOWN_CONTROLLER;
+use gateway_reports::facts::sources::{Unknowns, weaken};
+use gateway_resources::decode::{self, DecodedObject, ManifestFinding};
+use serde_json::{Value, json};
+
+use self::doubts::{Doubts, NAME_LABEL, OF_GRANTS, is_parent, is_route, labels_from_argo};
+use self::references::{Reference, references_in};
+use self::releases::{is_misspelling, is_named_after};
+pub(crate) use self::secrets::is_replica;
+use super::content::{Content, Release, merge_values};
+use super::document::{Document, field_or_null, walk};
+
+/// If this many objects name the same missing Service, the name is no typo.
+const REFERRERS_THAT_RULE_OUT_A_TYPO: usize = 3;
+
+/// Two reasons for which objects of several kinds are expected.
+const IN_UNCHECKED_FILES: &str = "in files that weren't checked";
+const FROM_UNRENDERED_CHART: &str = "created by a chart in that namespace that wasn't rendered";
+
+/// What is expected to exist in one cluster, besides the objects in its files.
+#[derive(Clone, Default)]
+pub struct Expected {
+    /// The objects that stand in for expected ones.
+    pub stand_ins: Vec<AnyObject>,
+    /// The missing objects that may exist although nothing in the files creates them, each with the references to it:
+    /// the referring object and its field.
+    pub(crate) guessed: BTreeMap<KindAndKey, Vec<(KindAndKey, String)>>,
+    /// The references that can't be judged.
+    pub(crate) unknowns: Unknowns,
+    /// The references to objects that have an error in their file: the referring object and its field.
+    pub to_invalid: Vec<(KindAndKey, String)>,
+    /// The objects that a Gateway, Route or policy refers to.
+    pub referenced: BTreeSet<KindAndKey>,
+    /// The findings that only hold if there is no running cluster to ask.
+    pub findings: Vec<Finding>,
+    pub(crate) assumed: Vec<String>,
+}
+
+impl Expected {
+    /// Whether the object `key` of this kind is only assumed to exist.
+    pub(crate) fn has_stand_in(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
+        let mut stand_ins = self.stand_ins.iter();
+        stand_ins.any(|object| object.row() == kind && object.key() == *key)
+    }
+}
+
+/// Why one missing object is expected.
+struct Expectation {
+    why: String,
+    /// The manifest of its stand-in, without name and namespace; `None` if it gets none.
+    stand_in: Option<Value>,
+}
+
+impl Expectation {
+    fn with_stand_in(why: impl Into<String>, manifest: Value) -> Self {
+        Self {
+            why: why.into(),
+            stand_in: Some(manifest),
+        }
+    }
+
+    fn without_stand_in(why: &str) -> Self {
+        Self {
+            why: why.to_owned(),
+            stand_in: None,
+        }
+    }
+}
+
+/// The search for the expected objects of one cluster.
+struct Search<'c> {
+    content: &'c Content,
+    /// The objects in the files.
+    present: BTreeMap<(ObjectKind, ObjectKey), &'c AnyObject>,
+    /// The document of each of them.
+    documents: &'c BTreeMap<KindAndKey, Document>,
+    /// The Routes and ListenerSets that have a parent in the files.
+    with_present_parent: BTreeSet<KindAndKey>,
+    config: &'c Config,
+    expected: Expected,
+    /// The names of the expected objects, by kind and reason.
+    reasons: BTreeMap<(&'static str, String), Vec<String>>,
+}
+
+/// Finds the expected objects for the references of `objects`, and gives their Namespaces the name label.
+pub(crate) fn find(
+    objects: &mut [DecodedObject],
+    documents: &BTreeMap<KindAndKey, Document>,
+    faults: &[ManifestFinding],
+    content: &Content,
+    config: &Config,
+) -> Expected {
+    let mut expected = Expected::default();
+    if objects.iter().any(|decoded| may_select_namespaces(&decoded.object)) {
+        label_namespaces(objects);
+        expected.stand_ins = missing_namespaces(objects, content);
+    }
+
+    let mut present = BTreeMap::new();
+    let mut references = Vec::new();
+    for DecodedObject { object, .. } in objects.iter() {
+        present.insert((object.row(), object.key()), object);
+        references.extend(references_in(object));
+    }
+
+    let mut doubts = Doubts {
+        content,
+        documents,
+        unknowns: &mut expected.unknowns,
+    };
+    doubts.add_all(&references);
+
+    let mut with_present_parent = BTreeSet::new();
+    for reference in references.iter().filter(|reference| is_parent(reference)) {
+        if present.contains_key(&(reference.kind, reference.key.clone())) {
+            with_present_parent.insert(reference.from.clone());
+        }
+    }
+
+    let mut search = Search {
+        content,
+        documents,
+        with_present_parent,
+        present,
+        config,
+        expected,
+        reasons: BTreeMap::new(),
+    };
+    search.follow_references(&references, faults);
+    search.add_mirrored_endpoints();
+    search.check_ports_without_parent(&references);
+    search.finish()
+}
+
+/// Whether `object` may have `from: Selector`, which needs the labels of namespaces.
+fn may_select_namespaces(object: &AnyObject) -> bool {
+    if !matches!(
+        object,
+        AnyObject::Gateway(_) | AnyObject::ListenerSet(_) | AnyObject::Raw(_)
+    ) {
+        return false;
+    }
+    // A decoded object can always be encoded.
+    let manifest = object.manifest().unwrap_or_default();
+    manifest.to_string().contains("\"Selector\"")
+}
+
+/// Gives the Namespaces among `objects` the name label.
+fn label_namespaces(objects: &mut [DecodedObject]) {
+    for DecodedObject { object, .. } in objects {
+        if object.row() == ObjectKind::Namespace
+            && let Ok(manifest) = object.manifest()
+            && let Some(labelled) = labelled_namespace(manifest, &object.key().name)
+        {
+            *object = labelled;
+        }
+    }
+}
+
+/// A Namespace for each namespace that `objects` are in and don't define.
+fn missing_namespaces(objects: &[DecodedObject], content: &Content) -> Vec<AnyObject> {
+    let mut names = BTreeSet::new();
+    let mut defined = BTreeSet::new();
+    for DecodedObject { object, .. } in objects {
+        let key = object.key();
+        if object.row() == ObjectKind::Namespace {
+            defined.insert(key.name);
+        }
+        if !key.namespace.is_empty() {
+            names.insert(key.namespace);
+        }
+    }
+
+    let mut namespaces = Vec::new();
+    for name in names.difference(&defined) {
+        let labels = labels_from_argo(name, content).cloned().unwrap_or_else(|| json!({}));
+        namespaces.extend(labelled_namespace(json!({"metadata": {"labels": labels}}), name));
+    }
+    namespaces
+}
+
+/// The Namespace `manifest` with its name and name label; `None` if a label is invalid, so that no selector matches.
+fn labelled_namespace(mut manifest: Value, name: &str) -> Option<AnyObject> {
+    let metadata = json!({"metadata": {"name": name, "labels": {NAME_LABEL: name}}});
+    merge_values(&mut manifest, &metadata);
+    decode::object(ObjectKind::Namespace, &manifest).ok()
+}
+
+/// Whether `document` is encrypted whole, and its file is named after the object `name`. SOPS can encrypt even the kind
+/// and the name.
+fn is_encrypted_object(document: &Document, name: &str) -> bool {
+    let path = document.file.name.as_str();
+    let file_name = path.rsplit_once('/').map_or(path, |(_, file_name)| file_name);
+    let stem = file_name.split_once('.').map_or(file_name, |(stem, _)| stem);
+    document.kind.starts_with("ENC[") && is_named_after(stem, name)
+}
+
+/// Whether `document` is a custom resource whose operator may create Services.
+fn may_create_services(document: &Document) -> bool {
+    let group = document.group();
+    let is_custom = group.contains('.') && !group.contains("k8s.io") && !document.is_of_gateway();
+    let creates_none = group.ends_with("fluxcd.io")
+        || document.kind.contains("Secret")
+        || matches!(
+            document.kind.as_str(),
+            "Certificate" | "Application" | "ServiceMonitor" | "PodMonitor"
+        );
+    is_custom && !creates_none
+}
+
+/// The ports of a Service that has each port that `references` name.
+fn service_ports(references: &[&Reference]) -> Vec<Value> {
+    let mut named = BTreeSet::new();
+    for reference in references {
+        let (referrer_kind, _) = &reference.from;
+        let protocol = if referrer_kind == "UDPRoute" { "UDP" } else { "TCP" };
+        if let Some(port) = reference.value.get("port").and_then(Value::as_u64) {
+            named.insert((port, protocol));
+        }
+    }
+
+    let mut ports = Vec::new();
+    for (port, protocol) in named {
+        let name = format!("{}-{port}", protocol.to_lowercase());
+        ports.push(json!({"name": name, "port": port, "protocol": protocol}));
+    }
+    ports
+}
+
+/// The object that has `reference`.
+fn referrer(reference: &Reference) -> ReportedObject {
+    let (kind, key) = &reference.from;
+    ReportedObject {
+        kind: kind.clone(),
+        namespace: key.namespace.to_string(),
+        name: key.name.to_string(),
+        generation: None,
+        origin: None,
+    }
+}
+
+/// Whether `name` differs from `other` by a slip, and not by a word.
+fn is_typo(name: &str, other: &str) -> bool {
+    name.len().abs_diff(other.len()) <= 1 && is_misspelling(name, other)
+}
+
+fn class_manifest(controller_name: &str) -> Value {
+    json!({"spec": {"controllerName": controller_name}})
+}
+
+impl<'c> Search<'c> {
+    /// Decides about each object that `references` name and the files lack.
+    fn follow_references(&mut self, references: &[Reference], faults: &[ManifestFinding]) {
+        let mut missing: BTreeMap<(ObjectKind, &ObjectKey), Vec<&Reference>> = BTreeMap::new();
+        for reference in references {
+            let Reference {
+                from, path, kind, key, ..
+            } = reference;
+            let kind_name = kind.names().kind;
+            self.expected.referenced.insert((kind_name.to_owned(), key.clone()));
+
+            if self.present.contains_key(&(*kind, key.clone())) {
+                continue;
+            }
+            if faults.iter().any(|fault| fault.is_about(kind_name, key)) {
+                self.expected.to_invalid.push((from.clone(), path.clone()));
+            } else {
+                missing.entry((*kind, key)).or_default().push(reference);
+            }
+        }
+
+        for ((kind, key), references) in missing {
+            self.add_missing_object(kind, key, &references);
+        }
+    }
+
+    /// Adds the EndpointSlice that Kubernetes makes of each Endpoints object.
+    fn add_mirrored_endpoints(&mut self) {
+        // Without any EndpointSlice, every Service is assumed to have ready pods.
+        if self.present_keys(ObjectKind::EndpointSlice).next().is_none() {
+            return;
+        }
+        for document in &self.content.documents {
+            if !document.is("", "Endpoints") {
+                continue;
+            }
+            let key = ObjectKey::new(document.namespace(), document.name());
+            if let Some(AnyObject::Service(service)) = self.present.get(&(ObjectKind::Service, key.clone())) {
+                self.expected
+                    .stand_ins
+                    .extend(placeholder_endpoint_slice(service, &key));
+            }
+        }
+    }
+
+    /// Checks the backends' ports of the Routes whose parents are all uncertain. Translation leaves such a Route out.
+    fn check_ports_without_parent(&mut self, references: &[Reference]) {
+        let unknowns = &self.expected.unknowns;
+        let mut untranslated = BTreeSet::new();
+        for Reference { from, path, key, .. } in references.iter().filter(|reference| is_parent(reference)) {
+            let is_unknown = unknowns
+                .fields
+                .get(from)
+                .into_iter()
+                .flatten()
+                .any(|(field, _)| field == path);
+            let mut doubts = unknowns.doubts.get(from).into_iter().flatten();
+            let is_doubted = doubts.any(|doubt| doubt.types.is_empty() && path.starts_with(&doubt.field));
+            if (is_unknown || is_doubted)
+                && !self.with_present_parent.contains(from)
+                && !self.expected.has_stand_in(ObjectKind::Gateway, key)
+            {
+                untranslated.insert(from);
+            }
+        }
+
+        for reference in references
+            .iter()
+            .filter(|reference| untranslated.contains(&reference.from))
+        {
+            let finding = self.wrong_port(reference);
+            self.expected.findings.extend(finding);
+        }
+    }
+
+    /// The finding if `reference` names a Service in the files, and a port that it lacks.
+    fn wrong_port(&self, reference: &Reference) -> Option<Finding> {
+        let Reference {
+            from,
+            path,
+            kind,
+            key,
+            value,
+        } = reference;
+        let AnyObject::Service(service) = self.present.get(&(*kind, key.clone()))? else {
+            return None;
+        };
+        let port = value.get("port")?.as_i64()?;
+        let ports: Vec<i64> = service
+            .spec
+            .ports
+            .iter()
+            .flatten()
+            .map(|port| i64::from(port.port))
+            .collect();
+        let field = format!("{path}.port");
+        if ports.is_empty() || ports.contains(&port) || self.documents.get(from)?.is_unknown_field(&field) {
+            return None;
+        }
+
+        let ports = list(ports.iter().map(ToString::to_string), "and");
+        let cause = format!("Service {key} has no port {port}; its ports are {ports}");
+        let mut finding = NO_SUCH_BACKEND
+            .found(referrer(reference), cause)
+            .at(field)
+            .fix(NO_SUCH_BACKEND.fix);
+        let mut doubts = self.expected.unknowns.doubts_of(&finding.object).iter();
+        if let Some(doubt) = doubts.find(|doubt| doubt.types.is_empty() && path.starts_with(&doubt.field)) {
+            weaken(&mut finding, &doubt.why);
+        }
+        Some(finding)
+    }
+
+    fn finish(self) -> Expected {
+        let mut expected = self.expected;
+
+        if self.content.releases.iter().any(Release::has_unchecked_routes)
+            || self.content.has_unread_routes
+            || self.content.unchecked.iter().any(is_route)
+        {
+            expected.unknowns.routes = Some("some Routes weren't checked".to_owned());
+        }
+
+        for ((kind, why), names) in self.reasons {
+            expected.assumed.push(format!("{kind} {}: {why}", list(names, "and")));
+        }
+        expected
+    }
+
+    /// Records the missing object `key` if it is expected. Otherwise translation reports the `references` to it.
+    fn add_missing_object(&mut self, kind: ObjectKind, key: &ObjectKey, references: &[&Reference]) {
+        let holds_data = matches!(kind, ObjectKind::Secret | ObjectKind::ConfigMap);
+        let expectation = match kind {
+            _ if holds_data => self.expect_secret(kind, key, references),
+            ObjectKind::Service => self.expect_service(key, references),
+            ObjectKind::Gateway => self.expect_gateway(key, references),
+            ObjectKind::GatewayClass => self.expect_class(&key.name),
+            _ => self.expect_other(kind, key),
+        };
+        for reference in references {
+            if self.has_unknown_name(reference) {
+                self.mark_unknown(reference);
+                let why = "the reference has a variable without a value";
+                self.expected
+                    .unknowns
+                    .add_doubt(&reference.from, &reference.path, OF_GRANTS, why);
+            }
+        }
+        let Some(Expectation { why, stand_in }) = expectation else {
+            self.doubt_absence(kind, key, references);
+            return;
+        };
+
+        for reference in references {
+            // Of all data, only a certificate has a stand-in that behaves like the real one.
+            let has_made_up_data = holds_data && !reference.path.contains("certificateRefs");
+            if stand_in.is_none() || has_made_up_data {
+                self.mark_unknown(reference);
+            }
+        }
+        if let Some(manifest) = stand_in {
+            self.add_stand_in(kind, key, manifest);
+        }
+        let names = self.reasons.entry((kind.names().kind, why)).or_default();
+        names.push(key.to_string());
+    }
+
+    /// Whether the name or namespace in `reference` has a variable without a value.
+    fn has_unknown_name(&self, reference: &Reference) -> bool {
+        let Some(document) = self.documents.get(&reference.from) else {
+            return false;
+        };
+        let mut fields = ["name", "namespace"].into_iter();
+        fields.any(|field| document.is_unknown_field(&format!("{}.{field}", reference.path)))
+    }
+
+    /// Makes warnings of the findings that the object `key` is missing, unless that is certain.
+    fn doubt_absence(&mut self, kind: ObjectKind, key: &ObjectKey, references: &[&Reference]) {
+        if absent::is_deleted(self.content, kind, key) {
+            return;
+        }
+        let has_namesake = self.present_keys(kind).any(|other| other.name == key.name);
+        let has_near_name = has_namesake || self.has_near_name(kind, key);
+        let mut source = absent::possible_source(self.content, kind, key, has_near_name);
+        if source.is_none() && kind == ObjectKind::Service && !self.has_services_of(&key.namespace, references) {
+            source = Some(format!("the files have no Service in namespace {}", key.namespace));
+        }
+
+        for reference in references {
+            let referrer = self.documents.get(&reference.from);
+            let inherits_guess =
+                reference.value.get("namespace").is_none() && referrer.is_some_and(Document::has_uncertain_namespace);
+            let why = match &source {
+                Some(why) => why,
+                None if has_namesake && inherits_guess => "the namespace of the reference is assumed",
+                None => continue,
+            };
+            self.expected
+                .unknowns
+                .add_doubt(&reference.from, &reference.path, &[], why);
+            self.note_guess(kind, key, &[*reference]);
+            if kind == ObjectKind::Secret && reference.path.starts_with("spec.listeners") {
+                self.assume_certificate(reference, why);
+            }
+        }
+    }
+
+    /// Warns that the Secret of a listener is missing, and gives it a stand-in. Otherwise the listener would have no Routes.
+    fn assume_certificate(&mut self, reference: &Reference, why: &str) {
+        let Reference { key, path, .. } = reference;
+        if !self.expected.has_stand_in(ObjectKind::Secret, key) {
+            self.add_stand_in(ObjectKind::Secret, key, secrets::certificate_manifest());
+        }
+        let cause = format!("there is no Secret {key} in the files");
+        let is_reported = self
+            .expected
+            .findings
+            .iter()
+            .any(|finding| finding.object == referrer(reference) && finding.cause.starts_with(&cause));
+        if is_reported || self.has_unknown_name(reference) {
+            return;
+        }
+        let finding = NO_SUCH_CERTIFICATE.found(referrer(reference), cause);
+        let mut finding = finding.at(format!("{path}.name")).fix(NO_SUCH_CERTIFICATE.fix);
+        weaken(&mut finding, why);
+        self.expected.findings.push(finding);
+    }
+
+    /// Whether the files have an object that `key` is likely a slip for, also among those that weren't checked.
+    fn has_near_name(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
+        let is_meant = |other: &ObjectKey| other.namespace == key.namespace && is_typo(&key.name, &other.name);
+        let mut unchecked = self.content.unchecked.iter();
+        self.present_keys(kind).any(is_meant)
+            || unchecked.any(|document| document.known_kind() == Some(kind) && is_typo(&key.name, document.name()))
+    }
+
+    /// Whether the files should have the Services in `namespace`, since they have one there. Files that are named directly
+    /// should have all if they have any.
+    fn has_services_of(&self, namespace: &str, references: &[&Reference]) -> bool {
+        let mut referrers = references
+            .iter()
+            .filter_map(|reference| self.documents.get(&reference.from));
+        let is_named = referrers.all(|document| document.is_named);
+        self.present_keys(ObjectKind::Service)
+            .any(|key| is_named || *key.namespace == *namespace)
+    }
+
+    /// Notes that the object `key` may exist for `references`, although nothing in the files creates it.
+    fn note_guess(&mut self, kind: ObjectKind, key: &ObjectKey, references: &[&Reference]) {
+        let id = (kind.names().kind.to_owned(), key.clone());
+        let places = self.expected.guessed.entry(id).or_default();
+        places.extend(
+            references
+                .iter()
+                .map(|reference| (reference.from.clone(), reference.path.clone())),
+        );
+    }
+
+    /// Whether a Gateway is expected. Files without any Gateway get each that they name.
+    fn expect_gateway(&mut self, key: &ObjectKey, references: &[&Reference]) -> Option<Expectation> {
+        let kind = ObjectKind::Gateway;
+        let why = match self.expect_other(kind, key) {
+            Some(expectation) => expectation.why,
+            None if self.present_keys(kind).next().is_some() || self.has_near_name(kind, key) => return None,
+            None if absent::is_deleted(self.content, kind, key) || absent::has_broken(self.content, kind) => {
+                return None;
+            }
+            None => {
+                self.note_guess(kind, key, references);
+                "created elsewhere with listeners that admit the Routes, since the files have no Gateway".to_owned()
+            }
+        };
+        // A Route with a parent in the files is checked there, and a request would match both.
+        if references
+            .iter()
+            .any(|reference| self.with_present_parent.contains(&reference.from))
+        {
+            return Some(Expectation::without_stand_in(&why));
+        }
+
+        let class = ObjectKey::cluster(gateways::ASSUMED);
+        if !self.expected.has_stand_in(ObjectKind::GatewayClass, &class) {
+            self.add_stand_in(
+                ObjectKind::GatewayClass,
+                &class,
+                class_manifest(&self.config.controller_name),
+            );
+        }
+        let secret = ObjectKey::new(&key.namespace, gateways::ASSUMED);
+        self.add_stand_in(ObjectKind::Secret, &secret, secrets::certificate_manifest());
+
+        let reason = format!("Gateway {key} isn't in the files");
+        self.expected
+            .unknowns
+            .add_doubt(&("Gateway".to_owned(), key.clone()), "", &[], &reason);
+        for reference in references {
+            self.doubt_fit_with_gateway(reference, &reason);
+        }
+        self.expected.unknowns.routes = Some(reason);
+        Some(Expectation::with_stand_in(why, gateways::manifest(references)))
+    }
+
+    /// The listeners of an assumed Gateway are unknown, and so are the kinds of filters and backends that its controller has.
+    fn doubt_fit_with_gateway(&mut self, reference: &Reference, why: &str) {
+        let Reference { from, path, .. } = reference;
+        let unknowns = &mut self.expected.unknowns;
+        unknowns.add_doubt(from, "", &[LISTENER_CONFLICT], why);
+        if !is_parent(reference) {
+            unknowns.add_doubt(from, path, &[], why);
+        }
+        let Some(document) = self.documents.get(from) else {
+            return;
+        };
+        walk(
+            field_or_null(&document.read_value(), "spec"),
+            "spec",
+            &mut |path, value| {
+                let group = string_at(value, "/group");
+                if matches!(group, "" | "gateway.networking.k8s.io" | "gateway.envoyproxy.io") {
+                    return;
+                }
+                if group.contains('.') && path.starts_with("spec.rules") {
+                    // A filter or backend of a custom kind shows that the Gateway is another controller's.
+                    let fields = unknowns.fields.entry(from.clone()).or_default();
+                    fields.push((
+                        path.to_owned(),
+                        format!("only the Gateway's controller knows the group {group}"),
+                    ));
+                } else {
+                    unknowns.add_doubt(from, path, &[FILTER_NOT_RESOLVED, BACKEND_INVALID, RULE_NOT_USED], why);
+                }
+            },
+        );
+    }
+
+    /// Why the Service `key` is assumed although nothing in the files creates it: they leave its namespace to another tool.
+    fn guess_service(&mut self, key: &ObjectKey, references: &[&Reference]) -> Option<&'static str> {
+        let kind = ObjectKind::Service;
+        let is_likely_mistake = self.has_services_of(&key.namespace, references)
+            || self.has_similar_service(key)
+            || absent::has_workload(self.content, key)
+            || absent::has_broken(self.content, kind)
+            || absent::is_deleted(self.content, kind, key);
+        if is_likely_mistake {
+            return None;
+        }
+        self.note_guess(kind, key, references);
+        let why = format!("the files have no Service in namespace {}", key.namespace);
+        for Reference { from, path, .. } in references {
+            self.expected.unknowns.add_doubt(from, path, OF_GRANTS, &why);
+        }
+        Some("installed by another tool, since the files have no Service in that namespace")
+    }
+
+    fn add_stand_in(&mut self, kind: ObjectKind, key: &ObjectKey, mut manifest: Value) {
+        let namespace = if key.namespace.is_empty() {
+            None
+        } else {
+            Some(&*key.namespace)
+        };
+        let metadata = json!({"metadata": {"name": &*key.name, "namespace": namespace}});
+        merge_values(&mut manifest, &metadata);
+        // If a reference has an invalid name or port, there is no stand-in, and translation reports the reference.
+        if let Ok(object) = decode::object(kind, &manifest) {
+            self.expected.stand_ins.push(object);
+        }
+    }
+
+    /// Notes that `reference` can't be judged, because its object isn't in the files.
+    fn mark_unknown(&mut self, reference: &Reference) {
+        let why = format!("{} {} isn't in the files", reference.kind.names().kind, reference.key);
+        let fields = self.expected.unknowns.fields.entry(reference.from.clone()).or_default();
+        fields.push((reference.path.clone(), why));
+    }
+
+    /// The keys of the objects of `kind` in the files.
+    fn present_keys(&self, kind: ObjectKind) -> impl Iterator<Item = &ObjectKey> {
+        let of_kind = self.present.keys().filter(move |(other, _)| *other == kind);
+        of_kind.map(|(_, key)| key)
+    }
+
+    /// The releases that may create objects in `namespace`, and weren't rendered.
+    fn unrendered_releases(&self, namespace: &str) -> Vec<&'c Release> {
+        let releases = self.content.releases.iter();
+        releases.filter(|release| release.is_unrendered_in(namespace)).collect()
+    }
+
+    /// Whether the object is in files that weren't checked, such as a kustomization that can't be built.
+    fn is_in_unchecked_files(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
+        let Content {
+            documents, unchecked, ..
+        } = self.content;
+        let is_the_object = |document: &Document| document.known_kind() == Some(kind) && *document.name() == *key.name;
+        unchecked.iter().any(is_the_object)
+            || documents
+                .iter()
+                .any(|document| is_encrypted_object(document, &key.name))
+    }
+
+    /// Whether a Secret or ConfigMap is expected.
+    fn expect_secret(&self, kind: ObjectKind, key: &ObjectKey, references: &[&Reference]) -> Option<Expectation> {
+        let documents = self.content.documents.iter().chain(&self.content.unchecked);
+        let creator = secrets::creator(documents, kind.names().kind, key);
+        let releases = self.unrendered_releases(&key.namespace);
+        let why = match creator.as_ref().map(|creator| creator.document) {
+            // The object itself is encrypted, or is copied from another namespace.
+            Some(document) if document.known_kind() == Some(kind) => "present, with unknown contents".to_owned(),
+            Some(document) if document.is_of_gateway() => "created by cert-manager".to_owned(),
+            Some(document) => format!("created from the {} in the files", document.kind),
+            None if self.is_in_unchecked_files(kind, key) => IN_UNCHECKED_FILES.to_owned(),
+            None if releases.iter().any(|release| release.mentions(&key.name)) => {
+                "created by a chart whose values have the name".to_owned()
+            }
+            None => return None,
+        };
+
+        let certificate_names = creator.map(|creator| creator.names).unwrap_or_default();
+        let entries = secrets::entries(references, &certificate_names);
+        let manifest = if kind == ObjectKind::ConfigMap {
+            json!({"data": entries})
+        } else if entries.contains_key("tls.key") {
+            json!({"type": "kubernetes.io/tls", "stringData": entries})
+        } else {
+            json!({"stringData": entries})
+        };
+        Some(Expectation::with_stand_in(why, manifest))
+    }
+
+    fn expect_service(&mut self, key: &ObjectKey, references: &[&Reference]) -> Option<Expectation> {
+        let why = self
+            .likely_service_source(key)
+            .or_else(|| self.possible_service_source(key, references))
+            .or_else(|| self.guess_service(key, references))?;
+        for reference in references {
+            // A policy may name a port of the Service, and those names are unknown.
+            if reference.value.get("port").is_none() {
+                self.mark_unknown(reference);
+            }
+        }
+        let manifest = json!({"spec": {"ports": service_ports(references)}});
+        Some(Expectation::with_stand_in(why, manifest))
+    }
+
+    /// Why the Service `key` exists, if its name fits something in the files.
+    fn likely_service_source(&self, key: &ObjectKey) -> Option<&'static str> {
+        let releases = self.unrendered_releases(&key.namespace);
+        if releases.iter().any(|release| release.may_name(&key.name)) {
+            Some(FROM_UNRENDERED_CHART)
+        } else if self.is_in_unchecked_files(ObjectKind::Service, key) {
+            Some(IN_UNCHECKED_FILES)
+        } else if self.is_operator_service(key) {
+            Some("created by an operator")
+        } else if self.fits_remote_source(&key.name) {
+            Some("created by a remote base or repository")
+        } else {
+            None
+        }
+    }
+
+    /// Whether a well-known controller creates the Service `key`, or it is named after a custom resource beside it.
+    fn is_operator_service(&self, key: &ObjectKey) -> bool {
+        let is_of_proxies = key.name.starts_with("envoy-") && *key.namespace == *self.config.controller_namespace;
+        let is_of_flux = &*key.name == "webhook-receiver" && self.content.is_gitops;
+        let is_of_prometheus = key.name.ends_with("-operated");
+        if is_of_proxies || is_of_flux || is_of_prometheus {
+            return true;
+        }
+
+        self.content.documents.iter().any(|document| {
+            may_create_services(document)
+                && document.namespace() == &*key.namespace
+                && (is_named_after(&key.name, document.name())
+                    || is_named_after(&key.name, &document.kind.to_lowercase()))
+        })
+    }
+
+    /// Whether the first word of `name` is in the URL of a remote base or repository.
+    fn fits_remote_source(&self, name: &str) -> bool {
+        let first_word = name.split_once('-').map_or(name, |(word, _)| word);
+        let mut urls = self.content.remote.iter();
+        urls.any(|url| url.replace('-', "").contains(first_word))
+    }
+
+    /// Why the Service `key` may exist although its name fits nothing: its namespace has an unrendered chart. Unless
+    /// several objects agree on the name, each of the `references` gets a warning.
+    fn possible_service_source(&mut self, key: &ObjectKey, references: &[&Reference]) -> Option<&'static str> {
+        let mut releases = self.unrendered_releases(&key.namespace);
+        // A chart whose namespace is unknown says nothing about this one.
+        releases.retain(|release| !release.namespace.is_empty());
+        if releases.is_empty() || self.has_similar_service(key) {
+            return None;
+        }
+        let referrers: BTreeSet<&KindAndKey> = references.iter().map(|reference| &reference.from).collect();
+        if referrers.len() >= REFERRERS_THAT_RULE_OUT_A_TYPO {
+            return Some("created by something in that namespace, since several objects refer to it");
+        }
+
+        let names: BTreeSet<&String> = releases.iter().map(|release| &release.name).collect();
+        let names = list(names, "or");
+        let cause =
+            format!("there is no Service {key} in the files; only the chart of release {names} could create it");
+        for reference in references {
+            if self.has_unknown_name(reference) {
+                continue;
+            }
+            let finding = BACKEND_NOT_IN_FILES
+                .found(referrer(reference), cause.clone())
+                .at(format!("{}.name", reference.path))
+                .fix(BACKEND_NOT_IN_FILES.fix);
+            self.expected.findings.push(finding);
+        }
+        Some("possibly created by a chart in that namespace")
+    }
+
+    /// Whether a Service in the files has nearly the name of `key`, or has it in another namespace.
+    fn has_similar_service(&self, key: &ObjectKey) -> bool {
+        self.present_keys(ObjectKind::Service).any(|other| {
+            other.name == key.name || (other.namespace == key.namespace && is_misspelling(&key.name, &other.name))
+        })
+    }
+
+    fn expect_class(&self, name: &str) -> Option<Expectation> {
+        let content = self.content;
+        let mut unchecked = content.unchecked.iter();
+        if let Some(class) = unchecked.find(|document| document.kind == "GatewayClass" && document.name() == name) {
+            let why = format!("applied from {}", class.file.name);
+            let manifest = class_manifest(class.string_at("/spec/controllerName"));
+            return Some(Expectation::with_stand_in(why, manifest));
+        }
+
+        let controller = &self.config.controller_name;
+        let has_own_class = self.present.values().any(
+            |object| matches!(object, AnyObject::GatewayClass(class) if *class.spec.controller_name == **controller),
+        );
+        if classes::is_of_another_controller(name, content, has_own_class) {
+            let manifest = class_manifest(UNKNOWN_CONTROLLER);
+            return Some(Expectation::with_stand_in("belongs to another controller", manifest));
+        }
+
+        // A GatewayClass is usually installed with its controller, and not with the Gateways of a directory.
+        let has_unread_sources = content.is_gitops
+            || content
+                .documents
+                .iter()
+                .any(|document| document.is_gateway() && !document.is_named)
+            || absent::unread_anywhere(content).is_some()
+            || content.releases.iter().any(|release| release.unrendered.is_some());
+        if has_own_class || !has_unread_sources {
+            return None;
+        }
+        let why = format!("created elsewhere, for the controller {controller}");
+        Some(Expectation::with_stand_in(why, class_manifest(controller)))
+    }
+
+    /// Whether a Gateway, Route or other object is expected.
+    fn expect_other(&self, kind: ObjectKind, key: &ObjectKey) -> Option<Expectation> {
+        if self.is_in_unchecked_files(kind, key) {
+            return Some(Expectation::without_stand_in(IN_UNCHECKED_FILES));
+        }
+
+        if self.has_near_name(kind, key) {
+            return None;
+        }
+        let is_created = self
+            .content
+            .releases
+            .iter()
+            .any(|release| release.may_create(kind, key));
+        is_created.then(|| Expectation::without_stand_in(FROM_UNRENDERED_CHART))
+    }
+}
