@@ -27,13 +27,30 @@ const AGENTLESS_CONTROL_PLANE: &str = "agentless-system";
 
 const NAMESPACES: [&str; 3] = [AGENTLESS_CONTROL_PLANE, "shop", "infra"];
 
-/// The cases whose objects the API server refuses.
-const NOT_ADMITTED: &[&str] = &[
-    "backend-tls/authority-forgotten",
-    "certificate/without-key",
-    "policy/address-for-a-range",
-    "service/endpoints-by-hand-with-a-name",
-    "valid-but-wrong/sessions-across-filters",
+/// The cases whose objects the API server refuses, each with the status code and a part of the message.
+const NOT_ADMITTED: &[(&str, u16, &str)] = &[
+    (
+        "backend-tls/authority-forgotten",
+        422,
+        "exactly one of the fields in [caCertificateRefs wellKnownCACertificates] must be set",
+    ),
+    ("certificate/without-key", 422, "data[tls.key]: Required value"),
+    (
+        "policy/address-for-a-range",
+        422,
+        "spec.authorization.rules[0].principal.clientCIDRs[0] in body should match",
+    ),
+    (
+        "service/endpoints-by-hand-with-a-name",
+        422,
+        r#"endpoints[0].addresses[0]: Invalid value: "cart.internal": must be a valid IP"#,
+    ),
+    // The CRDs of Gateway API 1.7 lack this field, which server-side apply reports with 500.
+    (
+        "valid-but-wrong/sessions-across-filters",
+        500,
+        ".spec.rules[0].sessionPersistence.sessionName: field not declared in schema",
+    ),
 ];
 
 /// The configuration of cases that have none of their own.
@@ -87,14 +104,10 @@ pub(crate) async fn mistake_is_diagnosed(cluster: Arc<Cluster>, case: Case) -> a
     let mut progress = Progress::load()?;
     let applied = progress.replace(manifests(&case)?).await;
     progress.save()?;
-    let is_admitted = applied?;
-    ensure!(
-        is_admitted != NOT_ADMITTED.contains(&case.name.as_str()),
-        "admitted by the API server: {is_admitted}"
-    );
-    if !is_admitted {
-        return Ok(());
+    if let Some((_, code, reason)) = NOT_ADMITTED.iter().find(|(name, _, _)| *name == case.name) {
+        return ensure_refused(applied, *code, reason);
     }
+    applied?;
 
     let as_admin = explained(&cluster.kubectl, &case).await?;
     if case.head.portable {
@@ -115,6 +128,16 @@ pub(crate) async fn mistake_is_diagnosed(cluster: Arc<Cluster>, case: Case) -> a
     }
     progress.compared += 1;
     progress.save()
+}
+
+fn ensure_refused(applied: anyhow::Result<()>, code: u16, reason: &str) -> anyhow::Result<()> {
+    let Err(error) = applied else {
+        bail!("the API server admitted the objects; expected {code} with `{reason}`");
+    };
+    match error.downcast_ref::<kube::Error>() {
+        Some(kube::Error::Api(status)) if status.code == code && status.message.contains(reason) => Ok(()),
+        _ => Err(error.context(format!("expected {code} with `{reason}`"))),
+    }
 }
 
 /// Runs after the cases, on the objects of the last one.
@@ -228,8 +251,8 @@ impl Progress {
         Ok(std::fs::write(Self::file(), serde_json::to_string(self)?)?)
     }
 
-    /// Makes the cluster have `wanted` instead. Returns whether the API server admits them all.
-    async fn replace(&mut self, wanted: Vec<Value>) -> anyhow::Result<bool> {
+    /// Makes the cluster have `wanted` instead. Fails at the first object that the API server refuses.
+    async fn replace(&mut self, wanted: Vec<Value>) -> anyhow::Result<()> {
         let client = Client::try_default().await?;
         // Most kinds are the same in two cases, and are left as they are.
         let of_kind = |all: &[Value], kind: &Value| {
@@ -253,17 +276,12 @@ impl Progress {
         self.objects.retain(|object| !is_changed(object));
         for object in wanted.into_iter().filter(is_changed) {
             let (api, name) = api_and_name(&client, &object)?;
-            match api
-                .patch(name, &PatchParams::apply("tests").force(), &Patch::Apply(&object))
+            api.patch(name, &PatchParams::apply("tests").force(), &Patch::Apply(&object))
                 .await
-            {
-                Ok(_) => self.objects.push(object),
-                // Server-side apply reports a field that the schema lacks with 500.
-                Err(kube::Error::Api(status)) if matches!(status.code, 400 | 422 | 500) => return Ok(false),
-                Err(error) => bail!("{} {name}: {error}", object["kind"]),
-            }
+                .with_context(|| format!("{} {name}", object["kind"]))?;
+            self.objects.push(object);
         }
-        Ok(true)
+        Ok(())
     }
 }
 
