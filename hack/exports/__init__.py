@@ -1,0 +1,1 @@
+"""Reads and compares what a crate exports, across the crates of its workspace."""
