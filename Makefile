@@ -1,4 +1,5 @@
 # The targets download their tools into .envoy/ and .venv/. `demo` and `test` first check for system programs.
+# Only `setup` installs anything system-wide.
 
 export PROFILES TESTS FEATURES MODE INSTALL LOG
 PAIRS ?= $(CORPUS)/../pairs
@@ -17,9 +18,13 @@ TOOLS := cargo run --quiet --locked --bin gateway-tools --
 help: ## List the targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 17
 
+.PHONY: setup
+setup: ## Install the Debian packages that can't go into the checkout; needs root or sudo ([FOR="test cluster platforms"])
+	hack/setup.sh $(or $(FOR),test)
+
 demo: ## Serve examples/quickstart with Envoy and explain two routes
 	@hack/check-tools.sh demo
-	@envoy=$$(hack/get-envoy.sh) && \
+	@envoy=$$(hack/tools.py get envoy) && \
 	cargo build --locked --bin gateway-agent --bin kubectl-gateway --bin demo && \
 	ENVOY_BINARY="$$envoy" $(TARGET)/debug/demo
 
@@ -54,10 +59,14 @@ check-platforms: .venv/cross ## Check that the plugin compiles for macOS and Win
 test-krew: ## Install, run and uninstall the plugin with krew
 	hack/test-krew.sh
 
-test: ## Run all tests that need no golden cases or cluster; gets their tools and, as root, missing Debian packages ([ONLY=cors])
+test: ## Run all tests that need no golden cases or cluster; gets their tools into .envoy/ ([ONLY=cors])
 	@hack/check-tools.sh test
-	@hack/nextest.sh $(ONLY)
+	@hack/nextest.sh --profile timed $(ONLY)
 	@echo "not run: golden cases (make score), generated files (make crds schemas protos), tests that need root or a cluster (make test-root test-cluster)"
+
+.PHONY: slowest
+slowest: ## List the slowest tests of the last `make test` ([COUNT=30])
+	@hack/tools.py slowest $(or $(COUNT),30)
 
 # gateway-tools has no library, so nothing of it is built. It stays selected to keep the features of `--workspace`.
 OTHER_CRATES := gateway-agent kubectl-gateway gateway-tests gateway-demo gateway-convert gateway-install gateway-proto gateway-probe gateway-shared
@@ -74,6 +83,12 @@ crds: ## Check that the CRD files match the Rust types; BLESS=1 regenerates them
 .PHONY: schemas
 schemas: ## Check that the JSON schemas of the commands' output match the Rust types; BLESS=1 regenerates them
 	cargo test --locked --workspace --features gateway-shared/schemas --test schemas
+
+RELEASED_COMMIT ?= 0af0fcf1d776c26b769f2808c403adf8b9188bc1
+.PHONY: released-api
+released-api: ## Check that gateway-shared keeps the API of the released commit ([RELEASED_COMMIT=REVISION])
+	python3 hack/test_released_api.py
+	hack/released_api.py gateway-shared $(RELEASED_COMMIT)
 
 # The generator runs once, so optimizing these costs more than it saves.
 UNOPTIMIZED := prost-reflect prost-types regex-automata
@@ -98,7 +113,7 @@ trees: ## Compare the plugin's reading of generated trees with the real kustomiz
 	hack/nextest.sh --test integration --filterset 'test(/^trees::.*generated/)'
 
 values: ## Compare our validation of unusual values with Envoy's ([VALUES="--count 2000 --seed 1 --only formats"])
-	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TOOLS) values $(VALUES)
+	@envoy=$$(hack/tools.py get envoy) && ENVOY_BINARY="$$envoy" $(TOOLS) values $(VALUES)
 
 .PHONY: feature-pairs feature-pairs-all
 feature-pairs: ## Check that each field has a sample, and that a seeded sample of feature pairs works ([FEATURE_PAIRS="--seed 2"] [PROXY_PROFILE=Lean])
@@ -106,34 +121,34 @@ feature-pairs: ## Check that each field has a sample, and that a seeded sample o
 
 feature-pairs-all: .venv/feature-pairs ## Check that all pairs of features work with both Envoy versions ([FEATURE_PAIRS="--only A+B --keep DIR"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/get-envoy.sh) && oldest=$$(hack/get-envoy.sh oldest) && $(PYTHON) tests/feature-pairs/run.py \
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/feature-pairs/run.py \
 	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" \
 	  --proxy-profile $(or $(PROXY_PROFILE),Compatible) $(FEATURE_PAIRS)
 
 .PHONY: edits edits-sample
 edits: .venv/feature-pairs ## Check that one version handles each request, in 1,000 edits under traffic ([EDITS="--seed 2 --upgrade-from DIR"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/get-envoy.sh) && oldest=$$(hack/get-envoy.sh oldest) && PYTHONPATH=tests/feature-pairs $(PYTHON) tests/edits/run_edits.py \
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/feature-pairs $(PYTHON) tests/edits/run_edits.py \
 	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(EDITS)
 
 edits-sample: ## Run 60 of those edits, over both profiles and both Envoy versions
 	@$(MAKE) --no-print-directory edits EDITS="--count 60 --per-round 15 --jobs 4 --rate 80 $(EDITS)"
 
 envoy-accepts: corpus ## Check that both Envoy versions accept the xDS of the golden cases and their mutations (PEER_SOURCE=DIR or CORPUS=DIR [ACCEPTS="--only tls --mutants 1000 --seed 2"])
-	@hack/get-envoy.sh >/dev/null && hack/get-envoy.sh oldest >/dev/null && cargo build --quiet --locked --bin gateway-tools
+	@hack/tools.py get envoy >/dev/null && hack/tools.py get envoy-oldest >/dev/null && cargo build --quiet --locked --bin gateway-tools
 	@$(MAKE) --no-print-directory --jobs 2 --output-sync default-envoy-accepts oldest-envoy-accepts
 
 # Each mostly waits for its Envoy, so they run at the same time.
 .PHONY: default-envoy-accepts oldest-envoy-accepts
 default-envoy-accepts:
-	@ENVOY_BINARY="$$(hack/get-envoy.sh)" $(TARGET)/debug/gateway-tools envoy-accepts $(CASES)/translate $(ACCEPTS)
+	@ENVOY_BINARY="$$(hack/tools.py get envoy)" $(TARGET)/debug/gateway-tools envoy-accepts $(CASES)/translate $(ACCEPTS)
 oldest-envoy-accepts:
-	@ENVOY_BINARY="$$(hack/get-envoy.sh oldest)" $(TARGET)/debug/gateway-tools envoy-accepts $(CASES)/translate $(ACCEPTS)
+	@ENVOY_BINARY="$$(hack/tools.py get envoy-oldest)" $(TARGET)/debug/gateway-tools envoy-accepts $(CASES)/translate $(ACCEPTS)
 
 .PHONY: ingress-nginx
 ingress-nginx: .venv/feature-pairs ## Compare converted Ingresses with the recorded responses of the real ingress-nginx ([INGRESS_NGINX="--only cors --verbose"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
-	@envoy=$$(hack/get-envoy.sh) && $(PYTHON) tests/ingress-nginx/compare.py \
+	@envoy=$$(hack/tools.py get envoy) && $(PYTHON) tests/ingress-nginx/compare.py \
 	  --bin "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" $(INGRESS_NGINX)
 
 .PHONY: ingress-samples
@@ -141,7 +156,7 @@ ingress-samples: ## Convert real Ingresses, and check them against our model and
 	@INGRESS_SAMPLES="$(abspath $(SAMPLES))" hack/nextest.sh --test ingress_samples --run-ignored only
 
 fuzz: ## Fuzz manifests or one parser, and fail on a panic ([CORPUS=DIR] [FUZZ="--minutes 60 --seed 2 --parser cel --envoy"])
-	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TOOLS) fuzz $(CORPUS:%=%/translate) $(FUZZ)
+	@envoy=$$(hack/tools.py get envoy) && ENVOY_BINARY="$$envoy" $(TOOLS) fuzz $(CORPUS:%=%/translate) $(FUZZ)
 
 .PHONY: fuzz-guided
 fuzz-guided: ## Fuzz our own parsers with coverage guidance, ten minutes each ([TARGETS="bundle yaml_limits"] [MINUTES=10])
@@ -171,8 +186,8 @@ conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…
 	tests/cluster-tools/conformance/run.sh
 
 # The scripts in UNLINTED are exempt. Every other script is checked.
-UNLINTED := .ci/run tests/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh get-envoy.sh \
-	get-ratelimit.sh image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
+UNLINTED := .ci/run tests/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh \
+	image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
 SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* hack/* hack/*/* tests/cluster-tools/* tests/cluster-tools/*/*))
 LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/migration tests/edits tests/feature-pairs tests/ingress-nginx tests/golden tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
 LINT_SHELL := $(wildcard tests/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
@@ -191,7 +206,7 @@ lint-scripts: .venv/linters .venv/releasing .venv/feature-pairs ## Lint the scri
 	.venv/bin/ruff format --check $(LINT_PYTHON)
 	.venv/bin/ruff check $(LINT_PYTHON)
 	.venv/bin/mypy $(LINT_PYTHON)
-	$(if $(LINT_SHELL),.venv/bin/shellcheck $(LINT_SHELL))
+	$(if $(LINT_SHELL),.venv/bin/shellcheck --external-sources $(LINT_SHELL))
 
 .PHONY: lint-wording
 lint-wording: ## Check the Markdown files for words that the style guide rules out
@@ -199,7 +214,7 @@ lint-wording: ## Check the Markdown files for words that the style guide rules o
 
 .PHONY: lint-workflows deny
 lint-workflows: .venv/linters ## Lint the GitHub workflows with actionlint
-	@tool=$$(hack/releasing/get-tool.sh actionlint) && "$$tool" -shellcheck .venv/bin/shellcheck .github/workflows/*.yml
+	@tool=$$(hack/tools.py get actionlint) && "$$tool" -shellcheck .venv/bin/shellcheck .github/workflows/*.yml
 
 deny: ## Check the licenses, sources and, if their database is reachable, security advisories of all crates
 	@hack/releasing/deny.sh
@@ -214,7 +229,7 @@ bench-programs:
 	cargo build --quiet --locked --release --features gateway-tools/jemalloc,gateway-agent/jemalloc --bin gateway-tools --bin gateway-agent --bin kubectl-gateway
 
 bench: bench-programs ## Measure translation, queries, the request log, many proxies, the plugin and, in a local cluster, the whole agent
-	@envoy=$$(hack/get-envoy.sh) && for tool in bench bench-answers bench-requests bench-proxies bench-plugin bench-delays; do \
+	@envoy=$$(hack/tools.py get envoy) && for tool in bench bench-answers bench-requests bench-proxies bench-plugin bench-delays; do \
 		ENVOY_BINARY="$$envoy" $(TARGET)/release/gateway-tools $$tool || exit; \
 	done
 	@if why=$$(hack/cluster.sh where 2>&1); then hack/bench-agent.sh; else echo "not run: the whole agent: $$why"; fi
@@ -223,7 +238,7 @@ bench-cluster: ## Measure any control plane that is installed in a cluster on th
 	hack/cluster.sh exec tests/cluster-tools/bench $(CLASS:%=--class %) $(PROCESS:%=--process %) --routes $(or $(ROUTES),5000) --parallel 3 --changes 15
 
 soak: bench-programs ## Make 10,000 changes under traffic, and kill the agent 20 times ([SOAK="--changes 1000 --kills 2 --seed 2"])
-	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TARGET)/release/gateway-tools soak $(SOAK)
+	@envoy=$$(hack/tools.py get envoy) && ENVOY_BINARY="$$envoy" $(TARGET)/release/gateway-tools soak $(SOAK)
 
 .PHONY: corpus test-scorer
 corpus: $(if $(PEER_SOURCE),$(PYTHON))

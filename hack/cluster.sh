@@ -53,7 +53,7 @@ is_up() {
 
 where() {
   case $(kind) in
-    given) echo "the cluster in KUBECONFIG ($(kubectl config current-context))" ;;
+    given) get_kubectl; echo "the cluster in KUBECONFIG ($(kubectl config current-context))" ;;
     made) echo "a cluster made on this machine" ;;
     none) why_not >&2; exit 1 ;;
   esac
@@ -61,10 +61,9 @@ where() {
 
 get_kubectl() {
   command -v kubectl >/dev/null && return
-  echo "installing kubectl" >&2
-  mkdir -p "$HOME/.local/bin"
-  GOBIN=$HOME/.local/bin CGO_ENABLED=0 go install k8s.io/kubernetes/cmd/kubectl@v1.34.4
-  PATH=$HOME/.local/bin:$PATH
+  local kubectl
+  kubectl=$(hack/tools.py get kubectl)
+  PATH=$(dirname "$kubectl"):$PATH
 }
 
 # The programs are stripped, so the compiler needn't write debug information.
@@ -104,7 +103,7 @@ down() {
 
 # The module of the conformance suite builds all the Go programs that tests need. Go downloads the toolchain that it names.
 go_program() {
-  (cd tests/cluster-tools/conformance && GOTOOLCHAIN=auto CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o "$built/$1" "$2")
+  (cd tests/cluster-tools/conformance && GOTOOLCHAIN=auto ../../../hack/go.sh build -o "$built/$1" "$2")
   echo "$built/$1"
 }
 
@@ -112,10 +111,10 @@ images() {
   where >/dev/null
   [ "$(kind)" = made ] || return 0
   local envoy echo image limits
-  envoy=$(hack/get-envoy.sh)
+  envoy=$(hack/tools.py get envoy)
   echo=$(go_program echo-basic sigs.k8s.io/gateway-api-conformance-images/echo-basic)
   has "$ENVOY_IMAGE" || "$CLUSTER" image "$ENVOY_IMAGE" "/usr/local/bin/envoy=$envoy"
-  envoy=$(hack/get-envoy.sh oldest)
+  envoy=$(hack/tools.py get envoy-oldest)
   has "$OLDEST_ENVOY_IMAGE" || "$CLUSTER" image "$OLDEST_ENVOY_IMAGE" "/usr/local/bin/envoy=$envoy"
   for image in $ECHO_IMAGES; do
     image=registry.k8s.io/gateway-api/$image
@@ -123,11 +122,12 @@ images() {
   done
   if ! has "$TLS_ECHO_IMAGE"; then
     # The suite checks the server name that this image reports. v0.2.0, built with Go 1.27, reports none through Envoy.
-    GOBIN=$built/tls-echo GOTOOLCHAIN=go1.26.8 CGO_ENABLED=0 go install -trimpath -ldflags '-s -w' \
+    GOBIN=$built/tls-echo GOTOOLCHAIN=go1.26.8 hack/go.sh install \
       sigs.k8s.io/gateway-api-conformance-images/echo-basic@v0.1.0
     "$CLUSTER" image "$TLS_ECHO_IMAGE" "/echo-basic=$built/tls-echo/echo-basic"
   fi
-  limits=$(hack/get-ratelimit.sh)
+  command -v redis-server >/dev/null || { echo "error: redis-server is not on PATH. Run: make setup FOR=cluster" >&2; exit 1; }
+  limits=$(hack/tools.py get ratelimit)
   has "$RATELIMIT_IMAGE" || "$CLUSTER" image "$RATELIMIT_IMAGE" "/bin/ratelimit=$limits"
   has "$REDIS_IMAGE" || "$CLUSTER" image "$REDIS_IMAGE" "/usr/local/bin/redis-server=$(command -v redis-server)"
   has "$COREDNS_IMAGE" || "$CLUSTER" image "$COREDNS_IMAGE" "/coredns=$state/bin/coredns" --user 0
@@ -172,7 +172,7 @@ agent() {
 
 case ${1:-} in
   where) where ;;
-  is-up) if [ "$(kind)" = given ] || is_up; then echo yes; else echo no; fi ;;
+  is-up) get_kubectl; if [ "$(kind)" = given ] || is_up; then echo yes; else echo no; fi ;;
   build) build ;;
   up) get_kubectl; up ;;
   images) images ;;

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the Debian packages that the demo and the tests need. It needs root only if a package is missing.
+# Installs Debian packages system-wide, as root.
 #
 #   hack/get-debian.sh PACKAGE...
 #
@@ -12,9 +12,8 @@ fail() { echo "error: $1" >&2; exit "${2:-1}"; }
 to_install=()
 to_unpack=()
 for package in "$@"; do
-  if type -P "$package" >/dev/null; then continue; fi
   case $package in
-    docker-registry | nginx | prometheus | promtool) to_unpack+=("$package") ;;
+    docker-registry | nginx | prometheus | promtool) type -P "$package" >/dev/null || to_unpack+=("$package") ;;
     chromium) to_install+=(chromium fonts-liberation) ;;
     *) to_install+=("$package") ;;
   esac
@@ -39,7 +38,7 @@ download() {
 }
 
 if [ "${#to_install[@]}" != 0 ]; then
-  with_update apt-get install --yes --quiet --no-install-recommends "${to_install[@]}" ||
+  DEBIAN_FRONTEND=noninteractive with_update apt-get install --yes --quiet --no-install-recommends "${to_install[@]}" ||
     fail "apt-get could not install ${to_install[*]}"
 fi
 if [ "${#to_unpack[@]}" != 0 ]; then

@@ -16,7 +16,7 @@ case $# in
 esac
 cd "$(dirname "$0")/.."
 command -v go >/dev/null || fail "building $module needs Go 1.19 or newer. On Debian, run: sudo hack/get-debian.sh golang-go"
-export GOTOOLCHAIN=local GOWORK=off CGO_ENABLED=0
+export GOTOOLCHAIN=local GOWORK=off
 
 # download MODULE@VERSION CHECKSUM: prints the folder of the module.
 download() {
@@ -27,7 +27,7 @@ download() {
   sed -n 's/^\t"Dir": "\(.*\)",$/\1/p' <<<"$result"
 }
 
-go=go
+root=
 if ! printf '%s\n' go1.26 "$(go env GOVERSION)" | sort --check=quiet --version-sort; then
   toolchain=go1.26.8.$(go env GOHOSTOS)-$(go env GOHOSTARCH)
   case $toolchain in
@@ -47,11 +47,11 @@ if ! printf '%s\n' go1.26 "$(go env GOVERSION)" | sort --check=quiet --version-s
     for file in "$root.new"/src/{,cmd/}_go.mod; do cp "$file" "${file%_go.mod}go.mod"; done
     mv "$root.new" "$root"
   fi
-  go=$root/bin/go
 fi
 
 folder=$module
 if [ $# = 4 ]; then folder=$(download "$module" "$checksum"); fi
-if [ "$go" != go ]; then export GOROOT=$root; fi
-"$go" build -C "$folder" -buildvcs=false -gcflags all=-dwarf=false -ldflags '-s -w' -o "$output.new" "$package" >&2
+if [ -n "$root" ]; then export GOROOT=$root PATH=$root/bin:$PATH; fi
+compile=$PWD/hack/go.sh
+(cd "$folder" && "$compile" build -o "$output.new" "$package") >&2
 mv "$output.new" "$output"

@@ -6,17 +6,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-nextest=$(hack/get-nextest.sh)
-ENVOY_BINARY=$(hack/get-envoy.sh)
-OLDEST_ENVOY_BINARY=$(hack/get-envoy.sh oldest)
-RATELIMIT_BINARY=$(hack/get-ratelimit.sh)
-HELM_BINARY=$(hack/get-helm.sh)
-FLUX_BINARY=$(hack/get-flux.sh)
-FLUX_HEALTH_BINARY=$(hack/get-flux-health.sh)
-ARGOCD_BINARY=$(hack/get-argocd.sh)
-OAUTH2_PROXY_BINARY=$(hack/get-oauth2-proxy.sh)
-PATH=$(dirname "$HELM_BINARY"):$PATH
-export ENVOY_BINARY OLDEST_ENVOY_BINARY RATELIMIT_BINARY HELM_BINARY FLUX_BINARY FLUX_HEALTH_BINARY ARGOCD_BINARY OAUTH2_PROXY_BINARY
 # A test that polls makes many errors, and none needs a backtrace. A panic still has one.
 export RUST_LIB_BACKTRACE=${RUST_LIB_BACKTRACE:-0}
 
@@ -25,8 +14,8 @@ if [ "${GATEWAY_TEST_NETWORK:-}" = shared ]; then
 elif why=$(hack/isolate.sh true 2>&1); then
   # Most tests with an Envoy wait for most of their time. .config/nextest.toml limits those that compute.
   export NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$((4 * $(getconf _NPROCESSORS_ONLN)))}
-  exec "$nextest" nextest run --locked --workspace "$@"
+  exec hack/tools.py nextest "$@"
 fi
 
 echo "warning: the tests get no network namespaces ($why). They run one at a time, on fixed ports from 20000." >&2
-GATEWAY_TEST_NETWORK=shared exec "$nextest" nextest run --locked --workspace --test-threads 1 "$@"
+GATEWAY_TEST_NETWORK=shared exec hack/tools.py nextest --test-threads 1 "$@"

@@ -14,7 +14,7 @@ output=$1 version=${2#v} repository=$3
 [[ $repository =~ ^([A-Za-z0-9.-]+(:[0-9]+)?/)?[a-z0-9._/-]+$ ]] ||
   fail "$repository is not an image repository without a tag, such as registry.example.com/gateway-agent" 64
 root=$(cd "$(dirname "$0")/.." && pwd)
-helm=$("$root/hack/get-helm.sh")
+helm=$("$root/hack/tools.py" get helm)
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

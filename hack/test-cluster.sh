@@ -74,10 +74,10 @@ select_tests() {
 
 suite() {
   (cd tests/cluster-tools/conformance &&
-    GOTOOLCHAIN=auto CGO_ENABLED=0 go test -c -trimpath -ldflags '-s -w' -o "$target/cluster/conformance.test" .)
+    GOTOOLCHAIN=auto ../../../hack/go.sh test -c -o "$target/cluster/conformance.test" .)
 }
 
-nextest=$(hack/get-nextest.sh)
+nextest=$(hack/tools.py get cargo-nextest)
 built=(--profile cluster --cargo-metadata "$target/cluster/cargo.json" --binaries-metadata "$target/cluster/binaries.json")
 mkdir -p "$target/cluster/bin"
 if [ "$mode" != --no-build ]; then
@@ -88,9 +88,12 @@ elif [ ! -e "$target/cluster/bin/kubectl-gateway" ]; then
 fi
 [ "$mode" != --build-only ] || exit 0
 select_tests
-HELM_BINARY=$(hack/get-helm.sh)
+HELM_BINARY=$(hack/tools.py get helm)
+prometheus=$(hack/tools.py get prometheus)
+kubectl=$(hack/tools.py get kubectl)
+ln -sf "$prometheus" "$target/cluster/bin/prometheus"
+ln -sf "$kubectl" "$target/cluster/bin/kubectl"
 was_up=$(hack/cluster.sh is-up)
-hack/get-debian.sh prometheus promtool || echo "the tests that need Prometheus will fail" >&2
 timed hack/cluster.sh up
 timed hack/cluster.sh images
 timed suite

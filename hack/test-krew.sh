@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
 # Installs the plugin with the real krew, from the manifest and the archive that hack/release.py makes, under both of
-# its names and from our index; runs and completes it as kubectl does; uninstalls it. Needs Go, kubectl and git.
+# its names and from our index; runs and completes it as kubectl does; uninstalls it. Needs Go and git.
 #
 #   hack/test-krew.sh [DIST]     [made of the debug build, for this machine]
 set -euo pipefail
 cd "$(dirname "$0")/.."
-krew_version=v0.4.3
 
-for need in go git kubectl; do
+for need in go git; do
   command -v "$need" >/dev/null || { echo "the krew test requires $need; install it" >&2; exit 1; }
 done
+krew=$(hack/tools.py get krew)
+kubectl=$(hack/tools.py get kubectl)
 platform=$(go env GOOS)-$(go env GOARCH)
 work=$(mktemp -d)
 trap 'chmod -R u+w "$work" && rm -rf "$work"' EXIT
@@ -23,11 +24,10 @@ else
   strip "$work/binaries"/* 2>/dev/null || true
   hack/release.py --binaries "$work/binaries" --no-build --out "$dist" 2>/dev/null
 fi
-export KREW_ROOT=$work/krew KREW_NO_UPGRADE_CHECK=1 GOBIN=$work/bin
+export KREW_ROOT=$work/krew KREW_NO_UPGRADE_CHECK=1
 export GIT_CONFIG_GLOBAL=$work/gitconfig GIT_AUTHOR_NAME=test GIT_AUTHOR_EMAIL=test@example.com
 export GIT_COMMITTER_NAME=test GIT_COMMITTER_EMAIL=test@example.com
-go install "sigs.k8s.io/krew/cmd/krew@$krew_version"
-export PATH=$KREW_ROOT/bin:$work/bin:$PATH
+export PATH=$KREW_ROOT/bin:${krew%/*}:${kubectl%/*}:$PATH
 # The plugin looks for an agent in the home folder, and must not find the one of whoever runs this.
 export HOME=$work
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)
@@ -56,4 +56,4 @@ for name in gateway envoy-gateway; do
   rm "$KREW_ROOT"/bin/kubectl_complete-*
   ! kubectl "$name" version >/dev/null 2>&1
 done
-echo "krew $krew_version installs, runs and uninstalls kubectl gateway and kubectl envoy-gateway"
+echo "krew installs, runs and uninstalls kubectl gateway and kubectl envoy-gateway"

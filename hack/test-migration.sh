@@ -17,7 +17,7 @@ if ! which=$(hack/cluster.sh where 2>&1); then
   echo "See tests/cluster-tools/README.md for the requirements of the local cluster, and for how to use kind." >&2
   exit 1
 fi
-helm=$(hack/get-helm.sh)
+helm=$(hack/tools.py get helm)
 [ -f "$image" ] || [[ $image == */*:* ]] ||
   { echo "error: PEER_IMAGE is neither an image archive nor a name like REGISTRY/REPOSITORY:TAG: $image" >&2; exit 1; }
 "$helm" show chart "$chart" >/dev/null

@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-tool=$(hack/releasing/get-tool.sh cargo-deny)
+tool=$(hack/tools.py get cargo-deny)
 "$tool" --locked check licenses sources
 if why=$(timeout 120 "$tool" fetch db 2>&1); then
   "$tool" --locked check --disable-fetch advisories

@@ -39,7 +39,7 @@ def cargo_about() -> dict[str, Any]:
     policy = (ROOT / "deny.toml").read_text()
     allowed = [name for names in re.findall(r"allow = \[(.*?)\]", policy, re.S) for name in re.findall('"(.+)"', names)]
     targets = [item.target for item in PLATFORMS]
-    tool = subprocess.check_output([ROOT / "hack/releasing/get-tool.sh", "cargo-about"], text=True).strip()
+    tool = subprocess.check_output([ROOT / "hack/tools.py", "get", "cargo-about"], text=True).strip()
     subprocess.run(["cargo", "fetch", "--quiet", "--locked"], cwd=ROOT, check=True)
     with tempfile.TemporaryDirectory() as work:
         config, report = Path(work, "about.toml"), Path(work, "report.json")

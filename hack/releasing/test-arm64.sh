@@ -7,7 +7,7 @@ set -euo pipefail
 [ $# = 2 ] || { sed -n '2,5s/^# \{0,1\}//p' "$0" >&2; exit 64; }
 binaries=$(realpath "$1") native=$(realpath "$2")
 cd "$(dirname "$0")/../.."
-type -P qemu-aarch64 >/dev/null || hack/get-debian.sh qemu-user
+type -P qemu-aarch64 >/dev/null || { echo "error: qemu-aarch64 is not on PATH. Run: make setup FOR=platforms" >&2; exit 1; }
 
 work=$(mktemp -d)
 agent=

@@ -91,7 +91,7 @@ class Release(unittest.TestCase):
         self.image, self.digest = (DIST / "image.txt").read_text().strip().split("@")
 
     def skopeo(self, *arguments: str) -> str:
-        return run(run("hack/releasing/get-tool.sh", "skopeo").strip(), "--insecure-policy", *arguments)
+        return run(run("hack/tools.py", "get", "skopeo").strip(), "--insecure-policy", *arguments)
 
     def image_parts(self) -> tuple[dict[str, Any], Path]:
         """The configuration and the only layer of the image for this machine."""
@@ -154,7 +154,7 @@ class Release(unittest.TestCase):
         self.assertIn("\nkind: Deployment\n", text)
 
     def test_the_chart_lints_and_names_the_image(self) -> None:
-        helm = run("hack/get-helm.sh").strip()
+        helm = run("hack/tools.py", "get", "helm").strip()
         (chart,) = DIST.glob(f"*-{VERSION}.tgz")
         run(helm, "lint", "--strict", chart)
         text = run(helm, "template", "eg", chart, "--namespace=envoy-gateway-system")

@@ -26,7 +26,7 @@ fn require_service() {
         .is_some_and(|program| program.is_file());
     assert!(
         found,
-        "there is no rate limit service; run `export RATELIMIT_BINARY=$(hack/get-ratelimit.sh)`"
+        "there is no rate limit service; run `export RATELIMIT_BINARY=$(hack/tools.py get ratelimit)`"
     );
 }
 
@@ -40,9 +40,7 @@ fn redis(folder: &Path, words: &[&str]) -> Child {
         .args(common)
         .stdout(Stdio::null())
         .kill_on_drop(true);
-    redis
-        .spawn()
-        .expect("redis-server runs; hack/get-ratelimit.sh installs it")
+    redis.spawn().expect("redis-server runs; `make test` puts it on PATH")
 }
 
 /// The `redis` settings of the configuration file, and the processes that they refer to.

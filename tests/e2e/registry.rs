@@ -110,7 +110,7 @@ async fn wasm_image_from_a_real_registry_runs_and_pull_errors_are_in_the_status(
     let port = ports::server(0);
     let _registry = start_registry(root.path(), port)
         .await
-        .expect("docker-registry runs; hack/get-debian.sh docker-registry installs it");
+        .expect("docker-registry runs; `make test` puts it on PATH");
     wait::until("the registry", async || push(port, &header_module("real")).await).await;
     let route_with_image = |name: &str, tag: &str, more: &str| {
         let code = format!("{{type: Image, image: {{url: '127.0.0.1:{port}/filters/guard:{tag}'{more}}}}}");

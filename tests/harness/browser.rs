@@ -14,27 +14,12 @@ use tempfile::TempDir;
 /// How long the browser may take to answer. Its start alone takes several seconds of CPU time.
 const TIMEOUT: Duration = Duration::from_mins(2);
 
-/// What Chromium is called on different systems.
-const NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
-
 /// The browser: `CHROMIUM_BINARY`, or the first on `PATH`.
 ///
 /// # Panics
 /// When there is none.
 pub fn binary() -> PathBuf {
-    if let Some(named) = std::env::var_os("CHROMIUM_BINARY") {
-        return PathBuf::from(named);
-    }
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    for folder in std::env::split_paths(&path) {
-        for name in NAMES {
-            let program = folder.join(name);
-            if program.is_file() {
-                return program;
-            }
-        }
-    }
-    panic!("Chromium isn't on PATH; run `sudo hack/get-debian.sh chromium` or set CHROMIUM_BINARY")
+    PathBuf::from(crate::tools::path_of("chromium"))
 }
 
 /// A browser with one page. It is killed when this is dropped.

@@ -11,34 +11,30 @@ use gateway_infra::bootstrap::tuning::ProxyTuning;
 use gateway_infra::bootstrap::{BootstrapOptions, XdsTransport, bootstrap, to_yaml};
 use tempfile::TempDir;
 
-/// The Envoy program: `ENVOY_BINARY`, or `.envoy/envoy` in the root of the repository, where `hack/get-envoy.sh` puts it.
+/// The Envoy program: `ENVOY_BINARY`, or the one that `hack/tools.py` installs.
 ///
 /// # Errors
 /// When there is none, with the command that installs it.
 pub fn find() -> anyhow::Result<PathBuf> {
-    installed("ENVOY_BINARY", "envoy", "hack/get-envoy.sh")
+    installed("ENVOY_BINARY", "envoy")
 }
 
-/// The oldest supported Envoy: `OLDEST_ENVOY_BINARY`, or the one that `hack/get-envoy.sh oldest` installs.
+/// The oldest supported Envoy: `OLDEST_ENVOY_BINARY`, or the one that `hack/tools.py` installs.
 ///
 /// # Panics
 /// When there is none.
 pub fn oldest() -> PathBuf {
-    installed("OLDEST_ENVOY_BINARY", "envoy-oldest", "hack/get-envoy.sh oldest")
-        .unwrap_or_else(|error| panic!("{error}"))
+    installed("OLDEST_ENVOY_BINARY", "envoy-oldest").unwrap_or_else(|error| panic!("{error}"))
 }
 
-fn installed(variable: &str, name: &str, command: &str) -> anyhow::Result<PathBuf> {
-    let path = match std::env::var_os(variable) {
-        Some(path) => PathBuf::from(path),
-        None => Path::new(env!("CARGO_MANIFEST_DIR")).join("../.envoy").join(name),
-    };
+fn installed(variable: &str, name: &str) -> anyhow::Result<PathBuf> {
+    let path = std::path::absolute(crate::tools::find(name, variable)?)?;
     anyhow::ensure!(
         path.is_file(),
-        "there is no Envoy at {}; run {command} or set {variable}",
+        "there is no Envoy at {}; check {variable}",
         path.display()
     );
-    Ok(path.canonicalize()?)
+    Ok(path)
 }
 
 /// [`find`], for a test.

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use crate::tools;
 
-/// A command for Flux, without a cluster: the one in `FLUX_BINARY`, else the one that `hack/get-flux.sh` installs.
+/// A command for Flux, without a cluster: the one in `FLUX_BINARY`, else the one that `hack/tools.py` installs.
 pub fn command() -> Command {
     static BINARY: LazyLock<String> = LazyLock::new(|| tools::path_of("flux"));
     let mut command = Command::new(&*BINARY);

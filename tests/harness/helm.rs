@@ -11,7 +11,7 @@ pub fn chart() -> PathBuf {
     PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../agent/chart"))
 }
 
-/// A command for Helm 4: the one in `HELM_BINARY`, else the one that `hack/get-helm.sh` finds or installs.
+/// A command for Helm 4: the one in `HELM_BINARY`, else the one that `hack/tools.py` installs.
 pub fn command() -> Command {
     static BINARY: LazyLock<String> = LazyLock::new(|| tools::path_of("helm"));
     Command::new(&*BINARY)

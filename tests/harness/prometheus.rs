@@ -21,7 +21,7 @@ pub const NAMESPACE: &str = "envoy-gateway-system";
 const PORT: u16 = 20_190;
 
 /// What a test says if Prometheus or promtool can't be started.
-const MISSING: &str = "prometheus and promtool must be on PATH; hack/get-debian.sh prometheus promtool installs them";
+const MISSING: &str = "prometheus and promtool must be on PATH; `make test` puts them there";
 
 /// A running Prometheus with our alert rules. It is killed when this is dropped.
 #[derive(Debug)]

@@ -1,18 +1,32 @@
-//! Finds the programs that the scripts in `hack/` install.
+//! Finds the programs of the table in `hack/toolbox/table.py`.
 
 use std::process::Command;
 
-/// The path that `hack/get-NAME.sh` prints.
+/// The path in `variable`, which `make test` sets, else the one that `hack/tools.py get NAME` prints.
 ///
-/// # Panics
+/// # Errors
 /// When the script can't find or install the program.
-pub fn path_of(name: &str) -> String {
-    let script = format!("{}/../hack/get-{name}.sh", env!("CARGO_MANIFEST_DIR"));
-    let found = Command::new(script).output().expect("the script runs");
-    assert!(
+pub fn find(name: &str, variable: &str) -> anyhow::Result<String> {
+    if let Ok(path) = std::env::var(variable)
+        && !path.is_empty()
+    {
+        return Ok(path);
+    }
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../hack/tools.py");
+    let found = Command::new(script).args(["get", name]).output()?;
+    anyhow::ensure!(
         found.status.success(),
-        "hack/get-{name}.sh: {}",
+        "hack/tools.py get {name}: {}",
         String::from_utf8_lossy(&found.stderr)
     );
-    String::from_utf8_lossy(&found.stdout).trim().to_owned()
+    Ok(String::from_utf8_lossy(&found.stdout).trim().to_owned())
+}
+
+/// [`find`] with the variable `NAME_BINARY`, for a test.
+///
+/// # Panics
+/// When there is no such program.
+pub fn path_of(name: &str) -> String {
+    let variable = format!("{}_BINARY", name.to_uppercase().replace('-', "_"));
+    find(name, &variable).unwrap_or_else(|error| panic!("{error}"))
 }

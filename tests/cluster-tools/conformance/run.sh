@@ -36,6 +36,7 @@ profile=$(tr ',' '-' <<<"$PROFILES" | sed 's/GATEWAY-//g' | tr '[:upper:]' '[:lo
 if [ -n "${TESTS:-}" ]; then REPORT=${REPORT:-}; else REPORT=${REPORT-docs/conformance/$MODE-$profile$suffix.yaml}; fi
 
 cluster() { hack/cluster.sh "$@"; }
+PATH=$(dirname "$(hack/tools.py get kubectl)"):$PATH
 kubectl() { cluster exec env "PATH=$target/debug:$PATH" kubectl "$@"; }
 
 cluster where
@@ -45,7 +46,7 @@ cluster images
 kubectl delete namespace gateway-conformance-infra gateway-conformance-app-backend gateway-conformance-web-backend \
   --ignore-not-found
 suite=$target/cluster/conformance.test
-(cd tests/cluster-tools/conformance && GOTOOLCHAIN=auto CGO_ENABLED=0 go test -c -trimpath -ldflags '-s -w' -o "$suite" .)
+(cd tests/cluster-tools/conformance && GOTOOLCHAIN=auto ../../../hack/go.sh test -c -o "$suite" .)
 definitions=$(cluster definitions)
 
 if [ "${INSTALL:-yes}" = yes ]; then

@@ -1,16 +1,18 @@
-"""Installs the Debian packages, Kubernetes and CoreDNS."""
+"""Installs Kubernetes and CoreDNS, and checks for the Debian packages."""
 
 import hashlib
 import os
-import shutil
 import subprocess
+import sys
 import time
+from pathlib import Path
 
 from .commands import sh
-from .settings import BIN, DIR, TOOLS
+from .settings import BIN, TOOLS
 
 KUBERNETES = "1.34.4"  # compiled from the Go modules in tools/
-PACKAGED = "1.34.3"  # from conda-forge
+GET_TOOL = Path(__file__).resolve().parents[3] / "hack/tools.py"
+UNAVAILABLE = 69  # its exit code if this system has no pinned build
 COMPONENTS = [
     f"k8s.io/kubernetes/cmd/{c}"
     for c in ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy")
@@ -33,35 +35,25 @@ PACKAGES = [
 
 def from_conda_forge() -> list[str]:
     """Links conda-forge's Kubernetes and CoreDNS into BIN. Returns the names of the binaries that are available."""
-    prefix = DIR / f"kubernetes-{PACKAGED}"
-    if not (prefix / "bin/kubelet").exists() and shutil.which("micromamba"):
-        sh(
-            "micromamba",
-            "create",
-            "-q",
-            "-y",
-            "-p",
-            prefix,
-            "-c",
-            "conda-forge",
-            f"kubernetes-server={PACKAGED}",
-            f"kubernetes-node={PACKAGED}",
-            "coredns=1.8.4",
-            check=False,
-            stdout=subprocess.DEVNULL,
-        )
-    names = [n for n in (c.rsplit("/", 1)[1] for c in COMPONENTS) if (prefix / "bin" / n).exists()]
+    kubelet = subprocess.run([GET_TOOL, "get", "kubelet"], stdout=subprocess.PIPE, text=True)
+    if kubelet.returncode == UNAVAILABLE:
+        return []
+    kubelet.check_returncode()
+    folder = Path(kubelet.stdout.strip()).parent
+    names = [n for n in (c.rsplit("/", 1)[1] for c in COMPONENTS) if (folder / n).exists()]
     for name in names:
         (BIN / name).unlink(missing_ok=True)
-        (BIN / name).symlink_to(prefix / "bin" / name)
+        (BIN / name).symlink_to(folder / name)
     return names
 
 
+def missing_packages() -> list[str]:
+    return [p for p in PACKAGES if subprocess.run(["dpkg", "-s", p], capture_output=True).returncode]
+
+
 def build() -> None:
-    missing = [p for p in PACKAGES if subprocess.run(["dpkg", "-s", p], capture_output=True).returncode]
-    if missing:
-        sh("apt-get", "update", "-qq")
-        sh("apt-get", "install", "-y", "-qq", "--no-install-recommends", *missing, stdout=subprocess.DEVNULL)
+    if missing := missing_packages():
+        sys.exit(f"error: the cluster needs the Debian packages {', '.join(missing)}. Run: make setup FOR=cluster")
     BIN.mkdir(parents=True, exist_ok=True)
     packaged = from_conda_forge()
     version = "k8s.io/component-base/version"

@@ -1,6 +1,7 @@
 """A real one-node Kubernetes cluster in a network namespace of its own, for tests.
 
-    cluster build            install the Debian packages and Kubernetes (from conda-forge, else compiled)
+    cluster build            install Kubernetes (from conda-forge, else compiled)
+    cluster missing-packages print the Debian packages that `make setup FOR=cluster` has to install
     cluster up               start the cluster and wait until the node is Ready
     cluster down             stop everything this script started and remove its network
     cluster exec CMD ...     run CMD inside the cluster's network with KUBECONFIG set
@@ -22,7 +23,7 @@ import argparse
 import os
 import sys
 
-from .binaries import build
+from .binaries import build, missing_packages
 from .commands import inside
 from .images import load, make_image
 from .lifecycle import down, up
@@ -56,6 +57,8 @@ def main() -> None:
         load(rest[0])
     elif verb == "kubeconfig":
         print(KUBECONFIG)
+    elif verb == "missing-packages":
+        print(*missing_packages())
     elif verb in ("build", "up", "down", "assign-addresses"):
         {"build": build, "up": up, "down": down, "assign-addresses": assign_addresses}[verb]()
     else:

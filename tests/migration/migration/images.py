@@ -36,10 +36,15 @@ class LocalImages:
     def envoy(self, name: str) -> None:
         """Loads the supported Envoy of the tag's minor version under that name, or else the default one."""
         if not self.has(name):
-            binary = run(ROOT / "hack/get-envoy.sh", *(["oldest"] if "v1.39." in name else [])).stdout.strip()
+            binary = run(ROOT / "hack/tools.py", "get", "envoy-oldest" if "v1.39." in name else "envoy").stdout.strip()
             run(CLUSTER, "image", name, f"/usr/local/bin/envoy={binary}")
 
     def rate_limit(self, name: str) -> None:
         """Loads the rate limit service of the other tests under that name."""
         if not self.has(name):
-            run(CLUSTER, "image", name, f"/bin/ratelimit={run(ROOT / 'hack/get-ratelimit.sh').stdout.strip()}")
+            run(
+                CLUSTER,
+                "image",
+                name,
+                f"/bin/ratelimit={run(ROOT / 'hack/tools.py', 'get', 'ratelimit').stdout.strip()}",
+            )

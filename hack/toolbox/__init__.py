@@ -1,0 +1,1 @@
+"""Gets the tools of the tests and checks, and runs the tests with them."""
