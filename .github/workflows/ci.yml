@@ -1,4 +1,4 @@
-# The checks of .ci/run that work in a clone. The schedule, a manual run and a release also run those of `--full`.
+# The steps in .ci/steps.sh. The schedule, a manual run and a release also run those of `.ci/run --full`.
 name: CI
 
 on:
@@ -22,19 +22,30 @@ env:
   RUSTUP_TOOLCHAIN: "1.95"
 
 jobs:
+  list:
+    runs-on: ubuntu-24.04
+    outputs:
+      jobs: ${{ steps.list.outputs.jobs }}
+    steps:
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
+        with:
+          persist-credentials: false
+      - id: list
+        env:
+          FLAG: >-
+            ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' || github.ref_type == 'tag')
+            && '--list-full' || '--list' }}
+        run: echo "jobs=$(hack/workflows/check.sh "$FLAG")" >>"$GITHUB_OUTPUT"
+
   check:
+    needs: list
     name: ${{ matrix.job }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
-        job: >-
-          ${{ fromJSON(
-            (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' || github.ref_type == 'tag')
-            && '["lint", "test", "packaging", "platforms", "score", "cluster", "cluster-long", "ipv6", "chaos", "mutants"]'
-            || '["lint", "test", "packaging", "platforms", "score", "cluster"]'
-          ) }}
+        job: ${{ fromJSON(needs.list.outputs.jobs) }}
     env:
       REQUIRE_ADVISORIES: "1"
       PEER_SOURCE: .envoy/peer
@@ -42,6 +53,8 @@ jobs:
       - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           persist-credentials: false
+          # That job needs the released commit.
+          fetch-depth: ${{ matrix.job == 'released-api' && '0' || '1' }}
       - name: Check out the test data of Envoy Gateway
         if: matrix.job == 'score' || matrix.job == 'mutants'
         uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
@@ -56,10 +69,6 @@ jobs:
           # Only the cluster tests build the conformance suite.
           cache: ${{ startsWith(matrix.job, 'cluster') || matrix.job == 'ipv6' }}
           cache-dependency-path: tests/cluster-tools/conformance/go.sum
-      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
-        with:
-          init-shell: none
-          generate-run-shell: false
       - run: hack/workflows/setup.sh ${{ matrix.job }}
       # It follows the setup, because its key includes the Rust version. The jobs in a cluster build the same crates.
       - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
