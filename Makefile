@@ -69,7 +69,8 @@ slowest: ## List the slowest tests of the last `make test` ([COUNT=30])
 	@hack/tools.py slowest $(or $(COUNT),30)
 
 # gateway-tools has no library, so nothing of it is built. It stays selected to keep the features of `--workspace`.
-OTHER_CRATES := gateway-agent kubectl-gateway gateway-tests gateway-demo gateway-convert gateway-install gateway-proto gateway-probe gateway-shared
+OTHER_CRATES := 'gateway-agent*' gateway-tls-client kubectl-gateway gateway-plugin-input gateway-tree \
+	gateway-tests gateway-demo gateway-convert gateway-install gateway-proto gateway-probe gateway-shared
 .PHONY: test-fast test-root
 test-fast: ## Run the tests from manifests to xDS and reports; needs no Envoy or other tool ([ONLY=cors])
 	$(THREADS) cargo test --quiet --locked --workspace $(OTHER_CRATES:%=--exclude %) --lib --test pipeline $(ONLY)
