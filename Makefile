@@ -126,7 +126,7 @@ feature-pairs-all: .venv/feature-pairs ## Check that all pairs of features work 
 	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" \
 	  --proxy-profile $(or $(PROXY_PROFILE),Compatible) $(FEATURE_PAIRS)
 
-.PHONY: edits edits-sample
+.PHONY: edits edits-sample bench-edits
 edits: .venv/feature-pairs ## Check that one version handles each request, in 1,000 edits under traffic ([EDITS="--seed 2 --upgrade-from DIR"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
 	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/feature-pairs $(PYTHON) tests/edits/run_edits.py \
@@ -134,6 +134,10 @@ edits: .venv/feature-pairs ## Check that one version handles each request, in 1,
 
 edits-sample: ## Run 60 of those edits, over both profiles and both Envoy versions
 	@$(MAKE) --no-print-directory edits EDITS="--count 60 --per-round 15 --jobs 4 --rate 80 $(EDITS)"
+
+bench-edits: .venv/feature-pairs $(if $(BINARIES),,build) ## Measure how long three kinds of edits take to be served, and the memory ([ROUTES=5000] [BINARIES=DIR])
+	@envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/feature-pairs hack/isolate.sh $(PYTHON) tests/edits/time_edits.py \
+	  --agent "$(or $(BINARIES),$(TARGET)/release)/gateway-agent" --envoy "$$envoy" $(ROUTES:%=--routes %)
 
 envoy-accepts: corpus ## Check that both Envoy versions accept the xDS of the golden cases and their mutations (PEER_SOURCE=DIR or CORPUS=DIR [ACCEPTS="--only tls --mutants 1000 --seed 2"])
 	@hack/tools.py get envoy >/dev/null && hack/tools.py get envoy-oldest >/dev/null && cargo build --quiet --locked --bin gateway-tools
