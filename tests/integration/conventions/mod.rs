@@ -126,6 +126,18 @@ fn shared_crates_use_no_io_clock_or_environment() {
 }
 
 #[test]
+fn only_tests_use_the_manual_clock_and_the_waits_that_panic() {
+    let mut users = Vec::new();
+    for (path, text) in sources("agent") {
+        let is_test = path.ends_with("tests.rs") || path.parent().is_some_and(|folder| folder.ends_with("tests"));
+        if !is_test && code_lines(&text).any(|line| line.contains("ManualClock") || line.contains("test_waiting::")) {
+            users.push(path);
+        }
+    }
+    assert_eq!(users, [root().join("agent/support/src/program/clock.rs")]);
+}
+
+#[test]
 fn every_source_file_has_a_module_doc_and_a_specific_name() {
     let mut broken = Vec::new();
     for folder in SOURCE_FOLDERS {
