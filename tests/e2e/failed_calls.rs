@@ -15,7 +15,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-use crate::{GatewayFixture, policy};
+use crate::authentication::LOGIN_SECRETS;
+use crate::oidc_login::{callback_request, oidc, stored_cookies};
+use crate::{GatewayFixture, policy, route_with_security_policy};
 
 const SCRIPT: &str = include_str!("../../shared/convert/src/manifests/forward_auth.lua");
 
@@ -175,6 +177,20 @@ fn services(name: &str, port: Option<u16>) -> [String; 2] {
     ]
 }
 
+/// Makes Envoy use TLS for the Service `name`.
+fn tls_policy(name: &str) -> String {
+    format!(
+        "
+apiVersion: gateway.networking.k8s.io/v1
+kind: BackendTLSPolicy
+metadata: {{name: {name}, namespace: shop}}
+spec:
+  targetRefs: [{{group: '', kind: Service, name: {name}}}]
+  validation: {{hostname: auth.example.com, wellKnownCACertificates: System}}
+"
+    )
+}
+
 async fn listen() -> (TcpListener, u16) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let port = listener.local_addr().expect("an address").port();
@@ -249,6 +265,7 @@ async fn assert_healthy_service_admits(fixture: &GatewayFixture, caller: Caller)
 
 async fn request_reaches_the_backend_only_if_the_service_admits_it(program: &Path) {
     let mut failures = vec![("refuses", Some(ports::CLOSED)), ("absent", None)];
+    failures.push(("lacks-tls", Some(start_healthy_service().await)));
     for (name, delay_ms, response) in BROKEN_SERVICES {
         failures.push((name, Some(start_broken_service(delay_ms, response).await)));
     }
@@ -258,6 +275,7 @@ async fn request_reaches_the_backend_only_if_the_service_admits_it(program: &Pat
         services("grpc", Some(grpc.port)),
     ]
     .concat();
+    documents.extend(["lacks-tls", "lacks-tls-h2"].map(tls_policy));
     documents.extend(Caller::ALL.map(|caller| caller.manifests(caller.healthy_service(), "stock", 9000)));
     for (failure, port) in &failures {
         documents.extend(services(failure, *port));
@@ -293,6 +311,44 @@ async fn request_reaches_the_backend_only_if_the_service_admits_it(program: &Pat
 }
 
 test_on_both_envoys!(request_reaches_the_backend_only_if_the_service_admits_it);
+
+async fn login_gives_no_session_if_the_token_endpoint_fails(program: &Path) {
+    let mut failures = vec![
+        ("refuses", ports::CLOSED),
+        ("omits-tokens", start_healthy_service().await),
+    ];
+    for (name, delay_ms, response) in BROKEN_SERVICES {
+        failures.push((name, start_broken_service(delay_ms, response).await));
+    }
+    let mut documents = vec![LOGIN_SECRETS.to_owned()];
+    for (failure, port) in &failures {
+        documents.push(route_with_security_policy(failure, &oidc(*port, "")));
+    }
+    let mut fixture = GatewayFixture::start(&Vec::from_iter(documents.iter().map(String::as_str))).await;
+    fixture.restart_envoy(program);
+
+    for (failure, _) in failures {
+        let host = format!("{failure}.example.com");
+        for headers in CLIENTS {
+            let mut callback = callback_request(&fixture, &host, "/oauth2/callback?").await;
+            for (name, value) in headers {
+                callback = callback.header(name, value);
+            }
+            let refusal = callback.send(fixture.port).await.expect("a response");
+            let case = format!("an endpoint that {failure}, {headers:?}: {refusal:?}");
+            assert!(
+                refusal.status == 401 || refusal.header("grpc-status") == Some("16"),
+                "{case}"
+            );
+
+            let next = get(&format!("{host}/cart")).header("cookie", &stored_cookies(&refusal));
+            assert_eq!(next.send(fixture.port).await.expect("a response").status, 302, "{case}");
+        }
+    }
+    assert_eq!(fixture.cart.request_count(), 0);
+}
+
+test_on_both_envoys!(login_gives_no_session_if_the_token_endpoint_fails);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn script_that_admits_a_failed_call_is_reported_by_check() {

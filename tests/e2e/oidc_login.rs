@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 
 use axum::Router;
 use axum::routing::post;
-use gateway_tests::client::{TestResponse, get};
+use gateway_tests::client::{TestRequest, TestResponse, get};
 use gateway_tests::oidc::{ANN_TOKEN, JWKS};
 use tokio::net::TcpListener;
 
@@ -26,7 +26,7 @@ async fn token_endpoint(access_token: &str) -> u16 {
     port
 }
 
-fn oidc(port: u16, more: &str) -> String {
+pub(crate) fn oidc(port: u16, more: &str) -> String {
     let endpoints =
         format!("authorizationEndpoint: 'https://id.example.com/auth', tokenEndpoint: 'http://127.0.0.1:{port}/token'");
     let provider = format!("provider: {{issuer: 'https://id.example.com', {endpoints}}}");
@@ -39,7 +39,7 @@ fn jwt(optional: bool, more: &str) -> String {
 }
 
 /// The cookies of a response that a browser sends back.
-fn stored_cookies(response: &TestResponse) -> String {
+pub(crate) fn stored_cookies(response: &TestResponse) -> String {
     let mut stored = Vec::new();
     for (name, value) in &response.headers {
         let cookie = value.split(';').next().unwrap();
@@ -50,16 +50,21 @@ fn stored_cookies(response: &TestResponse) -> String {
     stored.join("; ")
 }
 
-/// Logs in at `host`, and returns the session's cookies. `callback` ends where the provider appends its parameters.
-async fn log_in(fixture: &GatewayFixture, host: &str, callback: &str) -> String {
-    let page = format!("{host}/cart");
-    let redirect = fixture.wait_for_success(&get(&page)).await;
+/// Starts a login at `host`, and returns the request that ends it. `callback` ends where the provider appends its parameters.
+pub(crate) async fn callback_request(fixture: &GatewayFixture, host: &str, callback: &str) -> TestRequest {
+    let redirect = fixture.wait_for_success(&get(&format!("{host}/cart"))).await;
     let location = redirect.header("location").unwrap();
     let state = location
         .split(['?', '&'])
         .find_map(|part| part.strip_prefix("state="))
         .unwrap();
-    let back = get(&format!("{host}{callback}code=c&state={state}")).header("cookie", &stored_cookies(&redirect));
+    get(&format!("{host}{callback}code=c&state={state}")).header("cookie", &stored_cookies(&redirect))
+}
+
+/// Logs in at `host`, and returns the session's cookies.
+async fn log_in(fixture: &GatewayFixture, host: &str, callback: &str) -> String {
+    let page = format!("{host}/cart");
+    let back = callback_request(fixture, host, callback).await;
     let logged_in = fixture.wait_for_success(&back).await;
     assert_eq!(
         logged_in.header("location"),
