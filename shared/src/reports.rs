@@ -217,6 +217,12 @@ pub mod graph {
     pub use self::ReadableObjects as Readable;
 }
 
+/// `layers` is also a function. Only a glob can import it beside the module below.
+mod layers_function {
+    pub use gateway_reports::layers;
+}
+pub use self::layers_function::*;
+
 pub mod layers {
 
     pub mod nack {
