@@ -4,7 +4,9 @@ import argparse
 import asyncio
 import contextlib
 import json
+import os
 import statistics
+import subprocess
 import tempfile
 import time
 from pathlib import Path
@@ -78,15 +80,14 @@ async def edit(folder: Path, backend: int, version: int, *others: Json) -> float
     raise TimeoutError(f"the edit was not served within {TIMEOUT_SECONDS} s")
 
 
-def resident_mib(folder: Path) -> float:
-    """The memory of the agent, its guard and Envoy, whose arguments name `folder`."""
-    kib = 0
-    for process in Path("/proc").glob("[0-9]*"):
-        # Other processes may end meanwhile.
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            if bytes(folder) in (process / "cmdline").read_bytes():
-                kib += int((process / "status").read_text().split("VmRSS:")[1].split()[0])
-    return kib / 1024
+def resident_mib(parent: int) -> float:
+    """The memory of the descendants of `parent`. Ours are the agent, its guard and Envoy."""
+    mib = 0.0
+    for line in subprocess.check_output(["ps", "-eo", "pid=,ppid=,rss=,comm="], text=True).splitlines():
+        pid, ppid, kib, command = line.split(maxsplit=3)
+        if int(ppid) == parent and command != "ps":
+            mib += int(kib) / 1024 + resident_mib(int(pid))
+    return mib
 
 
 async def measure(agent: Path, envoy: Path, folder: Path, routes: int) -> None:
@@ -100,13 +101,13 @@ async def measure(agent: Path, envoy: Path, folder: Path, routes: int) -> None:
         headers = [await edit(folder, BACKEND_PORTS[0], version) for version in range(1, 11)]
         print(f"another header, median: {statistics.median(headers):.0f} ms")
         print(f"another backend, median: {statistics.median(switches):.0f} ms")
-        print(f"memory: {resident_mib(folder):.0f} MiB")
+        print(f"memory: {resident_mib(os.getpid()):.0f} MiB")
 
         target = {"group": GATEWAY_API, "kind": "Gateway", "name": "edge"}
         spec = {"targetRefs": [target], "circuitBreaker": {"maxConnections": 500}}
         policy = manifest(EXTENSIONS, "BackendTrafficPolicy", "all", spec)
         print(f"a circuit breaker for all routes: {await edit(folder, BACKEND_PORTS[0], 0, policy):.0f} ms")
-        print(f"memory just after it: {resident_mib(folder):.0f} MiB")
+        print(f"memory just after it: {resident_mib(os.getpid()):.0f} MiB")
     for server in servers:
         server.close()
 
