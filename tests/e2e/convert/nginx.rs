@@ -21,8 +21,9 @@ impl Nginx {
         let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
             .map(|module| format!("{module}_temp_path {module};"))
             .concat();
+        // As root, nginx looks up its workers' group, and Debian lacks the default one. It starts no worker here.
         let config = format!(
-            "daemon off; master_process off; pid pid; error_log stderr crit; events {{}}
+            "daemon off; master_process off; user root; pid pid; error_log stderr crit; events {{}}
             http {{
                 {temporary} access_log off; port_in_redirect off; server_names_hash_bucket_size 128;
                 server {{ listen 127.0.0.1:PORT default_server; location /healthz {{ return 200; }} location / {{ return 404; }} }}
