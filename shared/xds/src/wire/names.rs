@@ -22,7 +22,7 @@ use rustc_hash::FxHashMap;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::guard::{BackendsLabel, can_be_guarded};
-use super::owners::{ClusterOwner, cluster_owner, is_injected_credential, is_named_after_referrer};
+use super::owners::{ClusterOwner, cluster_owner, is_injected_credential, is_named_after_referrer, uses_http3};
 use super::shapes::{self, FieldContent, NAME, VALUE, content_at, shaped_fields, text};
 use super::survey::secrets_of;
 use super::uses::{ALL_DESTINATIONS, NameUse, ResourceUses};
@@ -49,8 +49,8 @@ pub(super) struct ClusterNaming {
     pub(super) cluster: Option<NameHash>,
     pub(super) endpoints: Option<NameHash>,
     pub(super) guard: Option<BackendsLabel>,
-    /// Envoy ends the UDP sessions and the filters' calls of a cluster that it replaces, so a new reader of metadata must
-    /// not change such a cluster.
+    /// Envoy ends the UDP sessions and the filters' calls of a cluster that it replaces, and can crash with HTTP/3. So a new
+    /// reader of metadata must not change such a cluster.
     pub(super) keeps_metadata: bool,
 }
 
@@ -107,8 +107,9 @@ pub(super) fn cluster_naming(
     };
     let is_called_by_listener = uses.of(name).any(|how| how == NameUse::CalledByListener);
     let is_called = is_called_by_listener || matches!(owner, ClusterOwner::Mirror | ClusterOwner::Policy);
+    let is_immutable = is_called || uses_http3(&cluster.body);
     let mut naming = ClusterNaming {
-        keeps_metadata: is_called || uses.of(name).any(|how| matches!(how, NameUse::Datagrams(_))),
+        keeps_metadata: is_immutable || uses.of(name).any(|how| matches!(how, NameUse::Datagrams(_))),
         ..ClusterNaming::default()
     };
 
@@ -123,7 +124,7 @@ pub(super) fn cluster_naming(
     }
 
     let mut whole = identity;
-    add_settings(&mut whole, &cluster.body, is_called);
+    add_settings(&mut whole, &cluster.body, is_immutable);
     for NameHash(content) in secrets.iter().filter_map(|secret| names.secrets.get(secret.as_str())) {
         whole.add_hash(*content);
     }
@@ -213,13 +214,39 @@ fn add_written_addresses(meaning: &mut Meaning, locality: &[u8], service_backend
     }
 }
 
-/// Adds `cluster` without our metadata and its endpoints. One that `is_called` must never change in place, so all of it counts.
-fn add_settings(meaning: &mut Meaning, cluster: &[u8], is_called: bool) {
+/// Adds `cluster` without our metadata and its endpoints. One that `is_immutable` must never change in place, so all of it counts.
+fn add_settings(meaning: &mut Meaning, cluster: &[u8], is_immutable: bool) {
     for field in shaped_fields(cluster, shapes::CLUSTER) {
         match field.part {
-            Some(FieldContent::Metadata) if !is_called => meaning.add(&other_namespaces(field.content)),
-            Some(FieldContent::Endpoints) if !is_called => {}
+            Some(FieldContent::Metadata) if !is_immutable => meaning.add(&other_namespaces(field.content)),
+            Some(FieldContent::Endpoints) if !is_immutable => {}
             _ => meaning.add(field.whole),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use envoy_types::pb::envoy::config::cluster::v3::Cluster;
+    use envoy_types::pb::envoy::extensions::transport_sockets::quic::v3::QuicUpstreamTransport;
+    use prost::Message as _;
+
+    use super::*;
+    use crate::message::values::packed_socket;
+    use crate::wire::owners::can_be_rebuilt;
+
+    #[test]
+    fn http3_cluster_is_replaced_neither_for_metadata_nor_for_gauges() {
+        let quic = packed_socket("quic", &QuicUpstreamTransport::default());
+        for (transport_socket, is_kept) in [(Some(quic), true), (None, false)] {
+            let cluster = Cluster {
+                transport_socket,
+                ..Cluster::default()
+            };
+            let cluster = Resource::new("httproute/shop/web/rule/0", cluster.encode_to_vec());
+            let naming = cluster_naming(&cluster, None, &ResourceUses::default(), &WireNames::default());
+            assert_eq!(naming.keeps_metadata, is_kept);
+            assert_eq!(can_be_rebuilt(&cluster.name, &cluster.body), !is_kept);
         }
     }
 }

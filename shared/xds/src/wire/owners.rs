@@ -58,9 +58,16 @@ pub(super) fn cluster_owner(name: &str) -> Option<ClusterOwner> {
     }
 }
 
-/// Whether Envoy can build the cluster `name` again without harm. That ends UDP sessions, and the calls of filters and mirrors.
-pub fn can_be_rebuilt(name: &str) -> bool {
-    matches!(cluster_owner(name), Some(ClusterOwner::Rule | ClusterOwner::Backend)) && !name.starts_with("udproute/")
+/// Whether Envoy can build the encoded `cluster` again without harm. That ends UDP sessions, and the calls of filters and mirrors.
+pub fn can_be_rebuilt(name: &str, cluster: &[u8]) -> bool {
+    matches!(cluster_owner(name), Some(ClusterOwner::Rule | ClusterOwner::Backend))
+        && !name.starts_with("udproute/")
+        && !uses_http3(cluster)
+}
+
+/// Whether the encoded `cluster` has a QUIC socket. Envoy can crash when it replaces such a cluster under traffic.
+pub(super) fn uses_http3(cluster: &[u8]) -> bool {
+    memchr::memmem::find(cluster, b".quic.v3.QuicUpstreamTransport").is_some()
 }
 
 fn owner_by_prefix(name: &str) -> Option<ClusterOwner> {
@@ -115,14 +122,14 @@ mod tests {
 
     #[test]
     fn only_clusters_without_calls_and_sessions_can_be_rebuilt() {
-        assert!(can_be_rebuilt("httproute/shop/my-mirror-site/rule/0"));
+        assert!(can_be_rebuilt("httproute/shop/my-mirror-site/rule/0", &[]));
         for name in [
             "httproute/shop/web/rule/0-mirror-1",
             "httproute/shop/web/external-auth/1a2b/0",
             "securitypolicy/shop/web/extauth/0",
             "udproute/shop/dns/rule/-1",
         ] {
-            assert!(!can_be_rebuilt(name), "{name}");
+            assert!(!can_be_rebuilt(name, &[]), "{name}");
         }
     }
 }

@@ -62,8 +62,10 @@ impl XdsStream {
             }
             if self.current(ResourceType::Endpoints, usual).is_some() {
                 self.retention.stale_gauges.insert(usual.to_owned());
-            } else if can_be_rebuilt(usual) {
-                clusters.extend(self.current(ResourceType::Cluster, usual).map(changed_cluster));
+            } else if let Some(cluster) = self.current(ResourceType::Cluster, usual)
+                && can_be_rebuilt(usual, &cluster.body)
+            {
+                clusters.push(changed_cluster(cluster));
             }
         }
         if !clusters.is_empty() {
