@@ -144,6 +144,7 @@ fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> LatestTranslation {
         questions,
         refusals,
         Arc::clone(&config),
+        Arc::default(),
         readers,
         stop.clone(),
     ));

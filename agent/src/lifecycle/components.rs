@@ -543,7 +543,16 @@ impl<'s> Components<'s> {
         let quarantine = self.start_quarantine();
 
         let config = Arc::clone(&self.config);
-        let translating = translation::run(objects, externals, quarantine, config, outputs, self.stop.clone());
+        let flags = Arc::new(self.settings.file.runtime_flags.clone().unwrap_or_default());
+        let translating = translation::run(
+            objects,
+            externals,
+            quarantine,
+            config,
+            flags,
+            outputs,
+            self.stop.clone(),
+        );
         self.tasks.spawn_essential("translation", translating);
         Ok(())
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use gateway_api::any_object::AnyObject;
+use gateway_api::envoy_gateway::RuntimeFlags;
 use gateway_api::extension_server::HookResponses;
 use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
 use gateway_api::kinds::ObjectKind;
@@ -76,6 +77,7 @@ macro_rules! store {
             written: RawObjects,
             externals: Arc<Externals>,
             older_proxies: Arc<OlderProxies>,
+            runtime_flags: Option<Arc<RuntimeFlags>>,
             answers: Arc<HookResponses>,
             now: Option<Timestamp>,
         }
@@ -265,6 +267,19 @@ impl Resources {
     /// The versions of the connected proxies.
     pub fn older_proxies(&self) -> &OlderProxies {
         &self.older_proxies
+    }
+
+    /// Sets the installation's runtime flags, for those that `Config` has no field for. Like the configuration, they must
+    /// not change during the life of a cache.
+    #[doc(hidden)]
+    pub fn set_runtime_flags(&mut self, flags: Arc<RuntimeFlags>) {
+        self.runtime_flags = Some(flags);
+    }
+
+    /// The installation's runtime flags, if they are known.
+    #[doc(hidden)]
+    pub const fn runtime_flags(&self) -> Option<&Arc<RuntimeFlags>> {
+        self.runtime_flags.as_ref()
     }
 
     /// Replaces the extension servers' responses. No object's translation depends on them: they apply to the resulting

@@ -12,6 +12,7 @@ use gateway_agent_support::telemetry::trace::{Span, Trace};
 use gateway_agent_xds::cache::{FleetMetadata, PublishResult, Snapshot, SnapshotCache};
 use gateway_agent_xds::metrics::XdsMetrics;
 use gateway_api::config::Config;
+use gateway_api::envoy_gateway::RuntimeFlags;
 use gateway_api::extension_server::HookResponses;
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_pipeline::{self as pipeline, HeldBack, PipelineOutput};
@@ -160,6 +161,7 @@ pub async fn run(
     external: ExternalChannels,
     quarantine_inputs: QuarantineInputs,
     config: Arc<Config>,
+    runtime_flags: Arc<RuntimeFlags>,
     outputs: TranslationOutputs,
     stop: CancellationToken,
 ) {
@@ -167,6 +169,7 @@ pub async fn run(
         external,
         quarantine_inputs,
         config,
+        runtime_flags,
         outputs,
         retained: RetainedProxies::default(),
         quarantine: Quarantine::default(),
@@ -238,6 +241,7 @@ struct Translator {
     external: ExternalChannels,
     quarantine_inputs: QuarantineInputs,
     config: Arc<Config>,
+    runtime_flags: Arc<RuntimeFlags>,
     outputs: TranslationOutputs,
     retained: RetainedProxies,
     quarantine: Quarantine,
@@ -321,6 +325,7 @@ impl Translator {
         resources.set_externals(Arc::clone(answers));
         resources.set_hook_responses(Arc::clone(&self.external.servers.borrow_and_update()));
         resources.set_older_proxies(Arc::clone(&self.external.older_proxies.borrow_and_update()));
+        resources.set_runtime_flags(Arc::clone(&self.runtime_flags));
         self.retained.restore(&mut resources);
         resources
     }

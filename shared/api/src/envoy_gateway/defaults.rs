@@ -136,9 +136,7 @@ impl EnvoyGateway {
 
     /// Whether a flag is on, if the configuration lists it.
     pub fn listed_runtime_flag(&self, flag: &RuntimeFlag) -> Option<bool> {
-        let RuntimeFlags { enabled, disabled } = self.runtime_flags.as_ref()?;
-        let is_listed = enabled.contains(flag) || disabled.contains(flag);
-        is_listed.then(|| self.runtime_flag(flag))
+        self.runtime_flags.as_ref()?.listed(flag.as_str())
     }
 
     /// The extension servers, from either `extensionManagers` or `extensionManager`.

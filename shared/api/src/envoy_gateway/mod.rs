@@ -192,6 +192,7 @@ pub struct RuntimeFlags {
     /// cloud metadata addresses; `RequestLog` has proxies report the outcome of requests; `FixedUser` runs pods as user
     /// 65532; `EndpointSliceIndex` has no effect in this agent.
     /// `OIDCTokenCookieChunking` splits large OIDC tokens across cookies, and is also on when absent.
+    /// `FilterSlots` keeps a Route's change from draining its listener, and is on when absent from Envoy 1.40.
     pub disabled: Vec<RuntimeFlag>,
 }
 
@@ -228,4 +229,22 @@ pub struct EnvoyGatewayAdminAddress {
     pub port: Option<i64>,
     /// IP address to listen on. `127.0.0.1` when absent, which is reachable only from the same pod or host.
     pub host: Option<String>,
+}
+
+/// These flags are values of [`RuntimeFlag::Other`], since a new variant would break programs that match on the enum.
+impl RuntimeFlags {
+    /// Listeners have slots for the filters of their routes, so that a change of those drains no connection.
+    pub const FILTER_SLOTS: &str = "FilterSlots";
+    /// The known flags without a variant.
+    pub const OTHER_NAMES: &[&str] = &[Self::FILTER_SLOTS];
+
+    /// Whether the flag `name` is on, if it is listed.
+    pub fn listed(&self, name: &str) -> Option<bool> {
+        let is_in = |flags: &[RuntimeFlag]| flags.iter().any(|flag| flag.as_str() == name);
+        if is_in(&self.disabled) {
+            Some(false)
+        } else {
+            is_in(&self.enabled).then_some(true)
+        }
+    }
 }

@@ -167,8 +167,16 @@ fn unknown_flags(config: &EnvoyGateway) -> Vec<(String, String)> {
     for (list, flags) in [("enabled", enabled), ("disabled", disabled)] {
         for (index, flag) in flags.iter().enumerate() {
             let RuntimeFlag::Other(name) = flag else { continue };
+            if RuntimeFlags::OTHER_NAMES.contains(&flag.as_str()) {
+                continue;
+            }
             let mut message = format!("unknown runtime flag {name:?} has no effect");
-            if let Some(nearest) = similar(name, RuntimeFlag::NAMES.iter().copied()).first() {
+            if let Some(nearest) = similar(
+                name,
+                RuntimeFlag::NAMES.iter().chain(RuntimeFlags::OTHER_NAMES).copied(),
+            )
+            .first()
+            {
                 message.push_str(&format!("; did you mean {nearest}?"));
             }
             found.push((format!("runtimeFlags.{list}[{index}]"), message));
