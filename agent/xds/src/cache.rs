@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime};
 
+use bytes::Bytes;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_xds::filter_slots::SlotPlan;
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResources};
-use gateway_xds::{WireCache, usual_name};
+use gateway_xds::{MetadataScope, WireCache, usual_name, with_plain_names};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -37,7 +39,10 @@ pub struct Snapshot {
     applied: CancellationToken,
     /// The results of [`Self::annotated`] and [`Self::with_metadata`].
     annotated: OnceLock<XdsResources>,
-    with_metadata: OnceLock<Arc<Self>>,
+    with_route_metadata: OnceLock<Arc<Self>>,
+    with_all_metadata: OnceLock<Arc<Self>>,
+    /// The last result of [`Self::bound_routes`] for each route configuration. Proxies with one history share it.
+    bound_routes: Mutex<HashMap<Arc<str>, BoundRoutes>>,
 }
 
 /// The metadata that names the objects behind a fleet's routes, clusters and endpoints.
@@ -45,8 +50,8 @@ pub struct Snapshot {
 pub struct FleetMetadata {
     /// The resources as they were translated, with all metadata.
     pub translated: Arc<XdsResources>,
-    /// Whether something in the fleet can read the metadata, so that proxies get it.
-    pub has_readers: bool,
+    /// How much of it the fleet can read, so that proxies get it.
+    pub scope: MetadataScope,
     /// How long a replaced listener drains, if the fleet sets that.
     pub drain_time: Option<Duration>,
     /// What else the names on the wire depend on ([`WireCache::set_service_backends`]).
@@ -58,7 +63,7 @@ impl FleetMetadata {
     fn within(table: &Arc<XdsResources>) -> Self {
         Self {
             translated: Arc::clone(table),
-            has_readers: false,
+            scope: MetadataScope::None,
             drain_time: None,
             service_backends: Arc::default(),
         }
@@ -67,15 +72,16 @@ impl FleetMetadata {
     fn equals(&self, other: &Self) -> bool {
         let Self {
             translated,
-            has_readers,
+            scope,
             drain_time,
             service_backends: _,
         } = other;
-        self.translated.has_versions_of(translated)
-            && self.has_readers == *has_readers
-            && self.drain_time == *drain_time
+        self.translated.has_versions_of(translated) && self.scope == *scope && self.drain_time == *drain_time
     }
 }
+
+/// An assignment of slots, and the route configuration for it.
+type BoundRoutes = (Vec<usize>, Bytes);
 
 /// Names of resources, shared between streams.
 pub type Names = Arc<[Arc<str>]>;
@@ -94,7 +100,9 @@ impl Snapshot {
             references: Mutex::default(),
             applied: CancellationToken::new(),
             annotated: OnceLock::new(),
-            with_metadata: OnceLock::new(),
+            with_route_metadata: OnceLock::new(),
+            with_all_metadata: OnceLock::new(),
+            bound_routes: Mutex::default(),
         }
     }
 
@@ -102,10 +110,14 @@ impl Snapshot {
     /// acknowledge.
     pub fn annotated(&self) -> &XdsResources {
         self.annotated.get_or_init(|| {
+            let mut sources = XdsResources::clone(&self.metadata.translated);
+            if self.table.slot_inputs().is_some() {
+                sources = with_plain_names(&sources);
+            }
             let mut annotated = XdsResources::default();
             for kind in ResourceType::ALL {
                 for sent in self.table.of(kind).iter() {
-                    let translated = self.metadata.translated.of(kind).get(usual_name(&sent.name));
+                    let translated = sources.of(kind).get(usual_name(&sent.name));
                     annotated.of_mut(kind).insert(Arc::new(Resource {
                         version: sent.version,
                         ..Resource::clone(translated.unwrap_or(sent))
@@ -118,27 +130,45 @@ impl Snapshot {
 
     /// The resources as proxies get them while they need the metadata. The first call may copy all of them.
     pub fn table_with_metadata(&self) -> Arc<XdsResources> {
-        Arc::clone(&self.with_metadata().table)
+        Arc::clone(&self.with_metadata(MetadataScope::Everything).table)
     }
 
     /// This snapshot for a proxy that still needs the metadata. Applying it counts as applying this one.
-    pub(crate) fn with_metadata(&self) -> Arc<Self> {
-        let with_metadata = self.with_metadata.get_or_init(|| {
-            let translated = &self.metadata.translated;
-            let table = if self.metadata.has_readers {
-                Arc::clone(&self.table)
-            } else {
-                let mut wire = WireCache::default();
-                wire.set_service_backends(&self.metadata.service_backends);
-                // A fleet that changes its bootstrap has readers.
-                wire.update_with_metadata(translated, "")
-            };
-            Arc::new(Self {
-                applied: self.applied.clone(),
-                ..self.with_tables(table, Arc::clone(translated))
-            })
+    pub(crate) fn with_metadata(&self, scope: MetadataScope) -> Arc<Self> {
+        let cached = match scope {
+            MetadataScope::None | MetadataScope::Routes => &self.with_route_metadata,
+            MetadataScope::Everything => &self.with_all_metadata,
+        };
+        let with_metadata = cached.get_or_init(|| {
+            if self.metadata.scope >= scope {
+                return self.variant(Arc::clone(&self.table));
+            }
+            let mut wire = WireCache::default();
+            wire.set_service_backends(&self.metadata.service_backends);
+            wire.set_slot_inputs(self.table.slot_inputs().cloned());
+            // A fleet that changes its bootstrap has all metadata.
+            self.variant(wire.update_with(&self.metadata.translated, scope, "").resources)
         });
         Arc::clone(with_metadata)
+    }
+
+    /// This snapshot for the proxies that get it as `table`.
+    pub(crate) fn variant(&self, table: Arc<XdsResources>) -> Arc<Self> {
+        Arc::new(Self {
+            applied: self.applied.clone(),
+            ..self.with_tables(table, Arc::clone(&self.metadata.translated))
+        })
+    }
+
+    /// The body of `routes` for a proxy with this `assignment` of the slots in their `plan`.
+    pub(crate) fn bound_routes(&self, routes: &Resource, plan: &SlotPlan, assignment: &[usize]) -> Bytes {
+        let mut bound = self.bound_routes.lock().unwrap_or_else(PoisonError::into_inner);
+        let (last_assignment, body) = bound.entry(Arc::clone(&routes.name)).or_default();
+        if last_assignment != assignment {
+            *body = plan.bind(&routes.body, assignment).into();
+            *last_assignment = assignment.to_vec();
+        }
+        body.clone()
     }
 
     /// A snapshot like this one, which sends `table` for the resources `translated`.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::config::core::v3::node::UserAgentVersionType;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_xds::filter_slots::slot_filter_types;
 
 /// A proxy's identity, as it claims on its stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,6 +63,12 @@ fn version(reported: &UserAgentVersionType) -> Option<Arc<str>> {
             Some(format!("{}.{}.{}", version.major_number, version.minor_number, version.patch).into())
         }
     }
+}
+
+/// Whether the client has every kind of filter that a slot takes. Only Envoy lists its extensions.
+pub(crate) fn has_slot_filters(node: &Node) -> bool {
+    let enabled = node.extensions.iter().filter(|extension| !extension.disabled);
+    slot_filter_types().all(|message| enabled.clone().any(|extension| extension.type_urls.contains(&message)))
 }
 
 #[cfg(test)]

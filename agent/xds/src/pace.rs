@@ -72,7 +72,7 @@ impl Pacer {
         }
 
         // A new reader of metadata changes all endpoints, which only take effect together with their clusters.
-        let changes_readers = released.metadata.has_readers != snapshot.metadata.has_readers;
+        let changes_readers = released.metadata.scope != snapshot.metadata.scope;
         let deadline = delayed.map_or(now + MAX_DELAY, |delayed| delayed.deadline);
         let must_wait = differs_in_paced_types(&released, &snapshot) && now < self.release_time(deadline, now);
         if follows_quiet_period || changes_readers || !must_wait {

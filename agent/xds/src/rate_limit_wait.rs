@@ -50,7 +50,7 @@ impl RateLimitWait {
         self.waiting.get_or_insert_with(|| Arc::clone(&latest));
         let base = next.as_ref().or(self.passed.as_ref())?;
         // A new reader of metadata changes all endpoints, which only take effect together with their clusters.
-        if base.metadata.has_readers == latest.metadata.has_readers
+        if base.metadata.scope == latest.metadata.scope
             && let Some(partial) = with_urgent_changes(base, &latest)
         {
             next = Some(Arc::new(partial));

@@ -9,9 +9,11 @@ use std::time::{Duration, Instant, SystemTime};
 use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DiscoveryRequest};
 use gateway_agent_support::program::waiting::{sleep_until, with_jitter};
+use gateway_xds::filter_slots::SLOT_TYPE_URL;
 use gateway_xds::request_log::LogWeights;
 use gateway_xds::table::ResourceType;
 use gateway_xds::{usual_name, with_usual_names};
+use prost::Message as _;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::{Stream as AsyncStream, StreamExt};
 use tonic::Status;
@@ -26,6 +28,7 @@ use super::node::NodeIdentity;
 use super::pace::Pacer;
 use super::rate_limit_wait::RateLimitWait;
 use super::request_log::RequestLogReceiver;
+use crate::node::has_slot_filters;
 use crate::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVariant};
 use crate::protocol::wire::ResponseChunks;
 use crate::protocol::{delta, sotw};
@@ -42,6 +45,9 @@ pub(crate) trait Request: prost::Message + Default + 'static {
     fn apply(&self, stream: &mut XdsStream, kind: ResourceType, now: Instant) -> Option<ProxyReply>;
     /// Separates the request log's layer from the others, in a request for runtime layers.
     fn split_runtime(&self, stream: &XdsStream) -> SplitRequest<Self>;
+
+    /// The request, if it is of the Delta variant.
+    fn as_delta(&self) -> Option<&DeltaDiscoveryRequest>;
 }
 
 impl Request for DeltaDiscoveryRequest {
@@ -62,6 +68,10 @@ impl Request for DeltaDiscoveryRequest {
     fn split_runtime(&self, _: &XdsStream) -> SplitRequest<Self> {
         log_layer::split_delta(self)
     }
+
+    fn as_delta(&self) -> Option<&DeltaDiscoveryRequest> {
+        Some(self)
+    }
 }
 
 impl Request for DiscoveryRequest {
@@ -81,6 +91,10 @@ impl Request for DiscoveryRequest {
 
     fn split_runtime(&self, stream: &XdsStream) -> SplitRequest<Self> {
         log_layer::split_sotw(self, stream.subscribed(ResourceType::Runtime).is_some())
+    }
+
+    fn as_delta(&self) -> Option<&DeltaDiscoveryRequest> {
+        None
     }
 }
 
@@ -148,6 +162,9 @@ async fn run<R: Request>(
     authenticate(shared, metadata, &node).await?;
 
     let mut session = Session::<R>::new(shared, only, node);
+    // Slots need one ordered stream, and a proxy that reports what it has in them when it reconnects.
+    session.stream.supports_slots =
+        only.is_none() && R::VARIANT == XdsVariant::Delta && first.node().is_some_and(has_slot_filters);
     session.on_request(&first)?;
     // The first request is large: it lists every extension and resource that the proxy has.
     drop(first);
@@ -276,6 +293,14 @@ impl<R: Request> Session<R> {
     }
 
     fn on_request(&mut self, request: &R) -> Result<(), Status> {
+        if self.stream.supports_slots
+            && request.type_url() == SLOT_TYPE_URL
+            && let Some(request) = request.as_delta()
+        {
+            let reply = self.stream.on_slot_request(request, Instant::now());
+            self.record_reply(reply);
+            return Ok(());
+        }
         match self.kind(request.type_url())? {
             Some(ResourceType::Runtime) => {
                 let SplitRequest { subscribes, rest } = request.split_runtime(&self.stream);
@@ -299,11 +324,15 @@ impl<R: Request> Session<R> {
     /// Applies a request to the state machine and the ledger.
     fn apply(&mut self, request: &R, kind: ResourceType) {
         let reply = request.apply(&mut self.stream, kind, Instant::now());
-        let at = SystemTime::now();
         let subscribed = self.stream.subscribed(kind).unwrap_or(0);
         self.ledger_entry
             .update(kind, |delivery| delivery.subscribed = subscribed);
 
+        self.record_reply(reply);
+    }
+
+    fn record_reply(&mut self, reply: Option<ProxyReply>) {
+        let at = SystemTime::now();
         match reply {
             Some(ProxyReply::Accepted { kind, version }) => self.record_ack(kind, version, at),
             Some(ProxyReply::Rejected {
@@ -343,10 +372,14 @@ impl<R: Request> Session<R> {
     fn record_nack(&mut self, kind: ResourceType, version: String, text: String, at: SystemTime) {
         let mut resources = Vec::new();
         for (name, rejected) in self.stream.rejected(kind) {
+            let published = self.stream.published_resource(kind, name, rejected.version);
             resources.push(RejectedResource {
-                name: usual_name(name).into(),
+                name: usual_name(published.map_or(name, |resource| &resource.name)).into(),
                 text: with_usual_names(&rejected.text).into(),
-                version: format!("{:016x}", self.stream.published_version(kind, name, rejected.version)),
+                version: format!(
+                    "{:016x}",
+                    published.map_or(rejected.version, |resource| resource.version)
+                ),
             });
         }
         let rejection = NackedResponse {
@@ -422,7 +455,10 @@ impl<R: Request> Session<R> {
         if let Some(response) = self.log_layer.next_response(R::VARIANT) {
             return ResponseChunks::encoded(&response, R::VARIANT).map(|pieces| Ok(Box::new(pieces)));
         }
-        let push = self.pacer.poll(&mut self.stream, Instant::now())?;
+        let Some(push) = self.pacer.poll(&mut self.stream, Instant::now()) else {
+            let response = self.stream.next_slot_response()?.encode_to_vec();
+            return ResponseChunks::encoded(&response, R::VARIANT).map(|pieces| Ok(Box::new(pieces)));
+        };
         let subscribed = self.stream.subscribed(push.kind).unwrap_or(0);
         let sent = SentResponse {
             version: push.version_info.clone(),

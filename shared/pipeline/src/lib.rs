@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use gateway_api::config::Config;
 use gateway_api::diagnostic::Diagnostic;
+use gateway_api::envoy_gateway::RuntimeFlags;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::extension_server::{HookRequest, HookRequests, HookResponses};
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
@@ -16,8 +17,9 @@ use gateway_resources::{LookupKey, Resources};
 use gateway_translate::engine::policy_index::Decider;
 use gateway_translate::translate::{self, Translation};
 use gateway_xds as xds;
+use gateway_xds::filter_slots::SlotInputs;
 use gateway_xds::table::{Resource, XdsResources};
-use metadata_readers::{bootstrap_text, configured_readers};
+use metadata_readers::{bootstrap_text, configured_readers, needed_scope};
 
 /// The result of one pipeline run. Consumers only read it and don't depend on each other.
 #[derive(Clone, Debug, Default)]
@@ -65,11 +67,46 @@ impl PipelineOutput {
 
     /// The resources of the fleet `ir_key` under the names that its proxies get, for an output of [`run`].
     pub fn with_wire_names(&self, ir_key: &str) -> Option<Arc<XdsResources>> {
+        let wire = self.wire(ir_key, &self.service_backends(), &mut xds::WireCache::default())?;
+        Some(wire.resources)
+    }
+
+    /// What the proxies of the fleet `ir_key` get.
+    fn wire(
+        &self,
+        ir_key: &str,
+        service_backends: &BTreeSet<ObjectKey>,
+        cache: &mut xds::WireCache,
+    ) -> Option<xds::WireXds> {
         let snapshot = self.snapshots.get(ir_key)?;
         let infra = self.translation.fleets.get(ir_key).map(|fleet| &*fleet.infra);
-        let mut wire = xds::WireCache::default();
-        wire.set_service_backends(&self.service_backends());
-        Some(wire.update_with_metadata(&snapshot.table, &bootstrap_text(infra)))
+        let readers = configured_readers(&self.config, infra, &snapshot.patched);
+        cache.set_service_backends(service_backends);
+        cache.set_slot_inputs(self.slot_inputs(ir_key).map(Arc::new));
+        let mut wire = cache.update_with(&snapshot.table, needed_scope(&readers), &bootstrap_text(infra));
+        if !readers.is_empty() {
+            wire.readers = readers.into();
+        }
+        Some(wire)
+    }
+
+    /// What the filter slots of the fleet `ir_key` are made from, if it has any. Only the agent's server can fill them, so a
+    /// caller that sets no runtime flags gets none.
+    #[doc(hidden)]
+    pub fn slot_inputs(&self, ir_key: &str) -> Option<SlotInputs> {
+        // The oldest supported Envoy names the statistics of a filter after its slot.
+        let version = self.envoy_version(ir_key);
+        let has_slots = match self.resources.runtime_flags()?.listed(RuntimeFlags::FILTER_SLOTS) {
+            Some(is_enabled) => is_enabled && version >= EnvoyVersion::OLDEST,
+            None => version > EnvoyVersion::OLDEST,
+        };
+        if !has_slots {
+            return None;
+        }
+        SlotInputs::of(
+            self.translation.xds.get(ir_key)?,
+            &xds::XdsBuildOptions::from(&self.config),
+        )
     }
 
     /// The results of the xDS patches of all fleets.
@@ -211,25 +248,12 @@ pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> Pipelin
 pub fn run_for_proxies(resources: &Resources, config: &Config, cache: &mut Cache) -> PipelineOutput {
     let mut output = run(resources, config, cache);
     let service_backends = output.service_backends();
-    for (key, snapshot) in &mut output.snapshots {
-        let Some(cached) = cache.fleets.get_mut(key) else {
-            continue;
-        };
-        let Some(ir) = output.translation.xds.get(key) else {
-            continue;
-        };
-        let infra = output.translation.fleets.get(key).map(|fleet| &*fleet.infra);
-        let readers = configured_readers(config, infra, &snapshot.patched);
-        cached.wire.set_service_backends(&service_backends);
-        if readers.is_empty() {
-            let xds::WireXds { resources, readers } = cached.wire.update(&snapshot.table, ir);
+    for (key, cached) in &mut cache.fleets {
+        if let Some(xds::WireXds { resources, readers }) = output.wire(key, &service_backends, &mut cached.wire)
+            && let Some(snapshot) = output.snapshots.get_mut(key)
+        {
             snapshot.wire = resources;
             snapshot.metadata_readers = readers;
-        } else {
-            snapshot.wire = cached
-                .wire
-                .update_with_metadata(&snapshot.table, &bootstrap_text(infra));
-            snapshot.metadata_readers = readers.into();
         }
     }
     output

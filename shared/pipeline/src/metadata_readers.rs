@@ -5,6 +5,7 @@ use gateway_api::envoy_proxy::EnvoyProxySpec;
 use gateway_ir::infra::Infra;
 use gateway_ir::patch::PatchResult;
 use gateway_xds::MetadataReader;
+use gateway_xds::MetadataScope;
 use serde_json::Value;
 
 /// What can give the fleet's proxies configuration that the agent didn't write, or asks for the metadata.
@@ -39,6 +40,16 @@ pub(crate) fn configured_readers(
     readers
 }
 
+/// The metadata that these configured `readers` need. What a patch adds is searched like the rest of the resources, so the
+/// patch itself replaces no cluster.
+pub(crate) fn needed_scope(readers: &[MetadataReader]) -> MetadataScope {
+    let scope = |reader: &MetadataReader| match reader {
+        MetadataReader::PatchPolicy(_) => MetadataScope::Routes,
+        _ => MetadataScope::Everything,
+    };
+    readers.iter().map(scope).max().unwrap_or_default()
+}
+
 /// The fleet's changes to Envoy's bootstrap as text, in which to search for the names of clusters.
 pub(crate) fn bootstrap_text(infra: Option<&Infra>) -> String {
     let Some(envoy_proxy) = infra.and_then(|infra| infra.proxy.as_ref()?.config.as_ref()) else {
@@ -51,12 +62,15 @@ pub(crate) fn bootstrap_text(infra: Option<&Infra>) -> String {
     string_values(&serde_json::to_value(&envoy_proxy.spec).unwrap_or_default())
 }
 
-/// The strings in `value`, each on its own lines. In JSON text, an escaped line break would join the next word.
+/// The keys and strings in `value`, each on its own lines. In JSON text, an escaped line break would join the next word.
 fn string_values(value: &Value) -> String {
     match value {
         Value::String(text) => format!("{text}\n"),
         Value::Array(items) => items.iter().map(string_values).collect(),
-        Value::Object(fields) => fields.values().map(string_values).collect(),
+        Value::Object(fields) => fields
+            .iter()
+            .flat_map(|(key, value)| [format!("{key}\n"), string_values(value)])
+            .collect(),
         Value::Null | Value::Bool(_) | Value::Number(_) => String::new(),
     }
 }
@@ -97,8 +111,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cluster_name_after_a_tab_or_line_break_stays_a_word() {
-        let spec = serde_json::json!({"bootstrap": {"value": "a:\thttproute/a"}, "extraArgs": ["b:\nhttproute/b"]});
-        assert_eq!(string_values(&spec), "a:\thttproute/a\nb:\nhttproute/b\n");
+    fn cluster_name_in_a_key_or_after_a_line_break_stays_a_word() {
+        let text = string_values(&serde_json::json!({"value": {"httproute/a": 1}, "extraArgs": ["b:\nhttproute/b"]}));
+        for name in ["httproute/a", "httproute/b"] {
+            assert!(text.split_whitespace().any(|word| word == name), "{text}");
+        }
     }
 }

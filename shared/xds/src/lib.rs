@@ -5,6 +5,8 @@
 mod cluster;
 mod extension_hooks;
 mod filter_hash;
+#[doc(hidden)]
+pub mod filter_slots;
 mod global;
 mod http_filters;
 mod listener;
@@ -35,6 +37,8 @@ pub use route::misdirected::is_misdirected_host;
 pub use route::retry::RETRY_ON_HEADER;
 pub use table::cache::XdsBuildCache;
 pub use table::hashed_name::{HASH_MARK, usual_name, with_usual_names};
+#[doc(hidden)]
+pub use table::metadata_scope::MetadataScope;
 pub use telemetry::access_log::DEFAULT_FIELDS as DEFAULT_LOG_FIELDS;
 pub use telemetry::log_cluster::NAME as LOG_CLUSTER;
 pub use telemetry::request_log;

@@ -20,6 +20,7 @@ use gateway_resources::Resources;
 use gateway_resources::envoy_versions::OlderProxies;
 use gateway_resources::externals::{Externals, FetchRequests};
 use gateway_translate::translate::Translation;
+use gateway_xds::MetadataScope;
 use gateway_xds::table::{ResourceType, XdsResources};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -510,7 +511,7 @@ fn publish_snapshots(
         served.envoy = Some(outcome.envoy_version(key));
         served.metadata = FleetMetadata {
             translated: Arc::clone(&snapshot.table),
-            has_readers: !snapshot.metadata_readers.is_empty(),
+            scope: snapshot.wire.metadata_scope(),
             drain_time: drain_time(&outcome.translation, key),
             service_backends: Arc::clone(&service_backends),
         };
@@ -541,7 +542,7 @@ fn drain_time(translation: &Translation, key: &str) -> Option<Duration> {
 
 /// Logs that the fleet `key` has got its first reader of metadata, or lost its last.
 fn log_metadata_readers(key: &str, previous: Option<&Snapshot>, snapshot: &pipeline::Snapshot) {
-    let had_readers = previous.is_some_and(|previous| previous.metadata.has_readers);
+    let had_readers = previous.is_some_and(|previous| previous.metadata.scope != MetadataScope::None);
     match snapshot.metadata_readers.first() {
         Some(reader) if !had_readers => info!(ir_key = %key, %reader, "sending metadata to the proxies"),
         None if had_readers => {

@@ -249,7 +249,10 @@ impl History {
 
 /// `table` with only the names and versions of its route configurations: each version of one is a full copy.
 fn without_routes(table: &XdsResources) -> XdsResources {
-    let mut small = table.clone();
+    let mut small = XdsResources::default();
+    for kind in ResourceType::ALL {
+        *small.of_mut(kind) = table.of(kind).clone();
+    }
     for resource in table.of(ResourceType::Route).iter() {
         let empty = Resource {
             body: Bytes::new(),

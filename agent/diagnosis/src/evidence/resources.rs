@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use gateway_agent_infra::admin_client::AdminConnection;
 use gateway_agent_xds::cache::Snapshot;
+use gateway_agent_xds::protocol::slots::version::content_version;
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::admin::clusters::ClusterStatuses;
 use gateway_inspect::parts::ResourcePart;
@@ -381,7 +382,7 @@ fn parse_entry(entry: &Value, field: &str, warming: bool) -> Vec<ProxyResource> 
         .unwrap_or_default();
     let resource_in = |state: &Value, warming: bool| ProxyResource {
         name: name.to_owned(),
-        version: string_field(state, "version_info").to_owned(),
+        version: content_version(string_field(state, "version_info")).to_owned(),
         updated: milliseconds(string_field(state, "last_updated")),
         warming,
         error: error.to_owned(),

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use envoy_types::pb::envoy::service::discovery::v3::DeltaDiscoveryRequest;
 use gateway_xds::table::{Resource, ResourceType};
 
+use super::slots::version::content_version;
 use crate::protocol::stream::{ProxyReply, TypeState, XdsStream};
 
 /// Handles one request for `kind`.
@@ -51,6 +52,9 @@ pub fn on_request(
             stream.retention.reported = Some(state.known.clone());
         }
         stream.resumed_at.get_or_insert(now);
+        if kind == ResourceType::Route {
+            stream.slots.note_reported_routes(&request.initial_resource_versions);
+        }
     }
 
     stream.apply_subscription_change(kind, change);
@@ -81,7 +85,7 @@ fn held_by_client(name: &str, version: &str) -> Resource {
     Resource {
         name: Arc::from(name),
         // A version in another format is from another control plane. 0 differs from ours, so the resource is resent.
-        version: u64::from_str_radix(version, 16).unwrap_or(0),
+        version: u64::from_str_radix(content_version(version), 16).unwrap_or(0),
         body: Bytes::new(),
     }
 }

@@ -38,6 +38,8 @@ pub(super) struct PushGate {
     outdated_routes: BTreeMap<Arc<str>, Hold>,
     /// The route configurations that the proxy has, where a listener may need another one.
     routes: Option<ResourcesOfType>,
+    /// The route configurations whose filters aren't in their slots yet.
+    unfilled_slots: BTreeMap<Arc<str>, Hold>,
 }
 
 impl XdsStream {
@@ -57,6 +59,9 @@ impl XdsStream {
                 // Envoy doesn't ask for clusters while one is warming.
                 gate.unreported_clusters = self.after_reconnect(BUSY_LIMIT, now);
             }
+        }
+        if kind == ResourceType::Route {
+            gate.unfilled_slots.clone_from(&self.slots.holds);
         }
         if kind == ResourceType::Listener {
             gate.updates = self.wait_for_metadata(now);
@@ -178,7 +183,7 @@ impl PushGate {
         resource: &Resource,
         older: Option<&Arc<Resource>>,
     ) -> Option<Hold> {
-        if let Some(hold) = &self.updates {
+        if let Some(hold) = self.updates.as_ref().or(self.unfilled_slots.get(&resource.name)) {
             return Some(hold.clone());
         }
         if let Some(hold) = &self.unreported_clusters
@@ -208,6 +213,12 @@ impl PushGate {
             }
         }
         None
+    }
+
+    /// The hold on a filter with this `config`, if it calls a cluster that isn't ready.
+    pub(super) fn holds_filter(&self, config: &[u8]) -> Option<&Hold> {
+        let unready = self.unready.iter().find(|(cluster, _)| may_mention(config, cluster));
+        unready.map(|(_, hold)| hold).or(self.unreported_clusters.as_ref())
     }
 
     /// The hold on `resource`, if it mentions an unready cluster.

@@ -53,6 +53,8 @@ pub enum HoldReason {
     AdditionsWait,
     /// The named listener holds the address, and the update that moves it can't be sent yet.
     AddressInUse(Arc<str>),
+    /// The routes need this filter, which the proxy doesn't have in a slot yet.
+    FilterNotAcknowledged(Arc<str>),
     /// The listener may read metadata, which the proxy's resources of this type don't have yet.
     MetadataNotAcknowledged(ResourceType),
 }
@@ -65,6 +67,7 @@ impl fmt::Display for HoldReason {
             Self::RoutesNotAcknowledged(name) => {
                 write!(f, "route configuration {} is not acknowledged yet", plain_name(name))
             }
+            Self::FilterNotAcknowledged(name) => write!(f, "filter {name} is not acknowledged yet"),
             Self::JustReconnected => f.write_str("the proxy reconnected a moment ago"),
             Self::AddressInUse(name) => write!(f, "listener {name} still has its address"),
             Self::MetadataNotAcknowledged(kind) => {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
+use gateway_xds::{MetadataScope, plain_name};
 
 use crate::cache::Snapshot;
 use crate::protocol::hold::{Hold, HoldReason};
@@ -23,25 +24,29 @@ type KnownResources = BTreeMap<ResourceType, ResourcesOfType>;
 impl XdsStream {
     /// Begins a switch if `snapshot` has the fleet's first reader, or lacks its last.
     pub(super) fn note_readers(&mut self, snapshot: &Snapshot) {
-        let with_readers = self.published.as_ref().filter(|old| old.metadata.has_readers);
-        match (with_readers, snapshot.metadata.has_readers) {
-            (None, true) => {
-                self.departure = None;
-                if self.arrival.is_none() {
-                    self.arrival = Some(ReaderArrival {
-                        before: self.known_resources(),
-                        since: None,
-                    });
-                }
-            }
-            (Some(old), false) => {
-                self.departure = Some(ReaderDeparture {
+        let scope = snapshot.metadata.scope;
+        let old_scope = self
+            .published
+            .as_ref()
+            .map(|old| old.metadata.scope)
+            .unwrap_or_default();
+        if scope > old_scope {
+            self.departure.take_if(|departure| departure.scope <= scope);
+            if self.arrival.is_none() {
+                self.arrival = Some(ReaderArrival {
                     before: self.known_resources(),
-                    drain_time: self.drain_time_of(old).max(self.drain_time_of(snapshot)),
-                    until: None,
+                    since: None,
                 });
             }
-            (None, false) | (Some(_), true) => {}
+        } else if let Some(old) = &self.published
+            && scope < old_scope
+        {
+            self.departure = Some(ReaderDeparture {
+                scope: self.departure.as_ref().map_or(old_scope, |earlier| earlier.scope),
+                before: self.known_resources(),
+                drain_time: self.drain_time_of(old).max(self.drain_time_of(snapshot)),
+                until: None,
+            });
         }
     }
 
@@ -75,21 +80,19 @@ impl XdsStream {
         None
     }
 
-    /// The `version` of a resource that was sent, as the published snapshot has it: without metadata that only this
-    /// proxy still gets.
-    pub fn published_version(&self, kind: ResourceType, name: &str, version: u64) -> u64 {
-        if let Some(published) = &self.published
-            && let Some(served) = &self.snapshot
-            && served
-                .table
-                .of(kind)
-                .get(name)
-                .is_some_and(|sent| sent.version == version)
-            && let Some(resource) = published.table.of(kind).get(name)
-        {
-            return resource.version;
-        }
-        version
+    /// The resource of the published snapshot that this `version` stands for. The proxy may get it with more metadata, or
+    /// without slots.
+    pub(crate) fn published_resource(&self, kind: ResourceType, name: &str, version: u64) -> Option<&Arc<Resource>> {
+        self.snapshot
+            .as_ref()?
+            .table
+            .of(kind)
+            .get(name)
+            .filter(|sent| sent.version == version)?;
+        let published = self.published.as_ref()?.table.of(kind);
+        published
+            .get(name)
+            .or_else(|| published.by_usual_name(plain_name(name)).next())
     }
 
     fn follow_arrival(&mut self, now: Instant) {
@@ -131,23 +134,35 @@ impl XdsStream {
         let Some(published) = self.published.clone() else {
             return;
         };
-        let mut has_metadata = false;
+        let mut scope = MetadataScope::None;
         for (kind, state) in &mut self.types {
-            if std::mem::take(&mut state.has_new_initial_versions) {
-                has_metadata |= state
+            if std::mem::take(&mut state.has_new_initial_versions)
+                && state
                     .known
                     .iter()
-                    .any(|known| has_unread_metadata(&published, *kind, known));
+                    .any(|known| has_unread_metadata(&published, *kind, known))
+            {
+                scope = scope.max(if *kind == ResourceType::Route {
+                    MetadataScope::Routes
+                } else {
+                    MetadataScope::Everything
+                });
             }
         }
-
-        if has_metadata && self.departure.is_none() {
+        if scope
+            > self
+                .departure
+                .as_ref()
+                .map(|departure| departure.scope)
+                .unwrap_or_default()
+        {
             self.departure = Some(ReaderDeparture {
+                scope,
                 before: KnownResources::new(),
                 drain_time: self.drain_time_of(&published),
                 until: None,
             });
-            self.serve(published.with_metadata());
+            self.serve(published.with_metadata(scope));
         }
     }
 

@@ -10,6 +10,7 @@ pub mod push;
 pub mod references;
 pub mod rejection;
 pub(crate) mod retention;
+pub mod slots;
 pub mod sotw;
 pub(crate) mod startup;
 pub mod stream;

@@ -1,5 +1,6 @@
 //! What goes out next on a stream: make before break. `gate.rs` says what has to wait.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -25,6 +26,8 @@ pub struct Push {
     pub resources: Vec<Arc<Resource>>,
     /// Names to remove (Delta only).
     pub removals: Vec<Arc<str>>,
+    /// What follows the versions of route configurations: the slots that each names.
+    pub version_suffixes: BTreeMap<Arc<str>, String>,
 }
 
 /// The changes of one type that can be sent now.
@@ -48,6 +51,9 @@ impl XdsStream {
         loop {
             let dirty_before = self.dirty_count();
             for kind in ResourceType::ALL {
+                if kind == ResourceType::Route {
+                    self.fill_slots(now);
+                }
                 if let Some(push) = self.push(kind, now) {
                     return Some(push);
                 }
@@ -164,6 +170,7 @@ impl XdsStream {
                 updates
             },
             removals: if is_delta { removals } else { Vec::new() },
+            version_suffixes: BTreeMap::new(),
         };
         let mut warming_clusters = Vec::new();
         if kind == ResourceType::Cluster {
@@ -175,6 +182,9 @@ impl XdsStream {
         let secret_users: Vec<_> = items.iter().filter_map(|item| replaces_unknown(kind, item)).collect();
 
         state.record_in_flight(&push, items, now);
+        if kind == ResourceType::Route {
+            push.version_suffixes = self.bind_routes(&mut push.resources);
+        }
         self.send_again(ResourceType::Endpoints, &warming_clusters);
         self.send_again(ResourceType::Secret, &secret_users);
         self.has_replaced_unknown |= !secret_users.is_empty();

@@ -9,8 +9,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use gateway_xds::MetadataScope;
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResourceChange};
 
+use super::slots::state::ProxySlots;
 use crate::cache::{Names, Snapshot};
 use crate::protocol::hold::Hold;
 use crate::protocol::rejection::{self, ParsedNack};
@@ -103,7 +105,7 @@ const PORT_PAUSE_LIMIT: Duration = Duration::from_secs(30);
 
 impl RejectedVersion {
     /// The rejection of `resource`, which had already been rejected `times_before` times.
-    fn new(resource: &Resource, text: &Arc<str>, times_before: u32, now: Instant) -> Self {
+    pub(super) fn new(resource: &Resource, text: &Arc<str>, times_before: u32, now: Instant) -> Self {
         let retry = if rejection::is_port_in_use(text, &resource.name) {
             let pause = PORT_PAUSE.saturating_mul(1 << times_before.min(5));
             ResendPolicy::At(now + pause.min(PORT_PAUSE_LIMIT))
@@ -199,6 +201,8 @@ pub(super) struct ReaderArrival {
 /// The fleet's last reader of metadata has gone, and the proxy may still have it.
 #[derive(Debug)]
 pub(super) struct ReaderDeparture {
+    /// The metadata that the reader needs.
+    pub(super) scope: MetadataScope,
     /// What the proxy had then.
     pub(super) before: BTreeMap<ResourceType, ResourcesOfType>,
     /// How long the proxy drains a replaced listener.
@@ -259,6 +263,9 @@ pub struct XdsStream {
     pub(super) responses: u64,
     pub(super) retention: ClusterRetention,
     pub(super) startup: Startup,
+    /// Whether the proxy gets listeners with filter slots, if its fleet has them.
+    pub(crate) supports_slots: bool,
+    pub(super) slots: ProxySlots,
 }
 
 impl XdsStream {
@@ -276,6 +283,8 @@ impl XdsStream {
             has_replaced_unknown: false,
             responses: 0,
             retention: ClusterRetention::default(),
+            supports_slots: false,
+            slots: ProxySlots::default(),
             startup: if options.ordered {
                 Startup::Loading
             } else {
@@ -289,15 +298,18 @@ impl XdsStream {
         self.note_readers(&snapshot);
         self.retention.drain_time = self.retention.drain_time.max(self.drain_time_of(&snapshot));
         self.published = Some(Arc::clone(&snapshot));
-        if self.departure.is_some() {
-            self.serve(snapshot.with_metadata());
+        if let Some(departure) = &self.departure {
+            self.serve(snapshot.with_metadata(departure.scope));
         } else {
             self.serve(snapshot);
         }
     }
 
     /// Makes `snapshot` what the proxy is to have.
-    pub(super) fn serve(&mut self, snapshot: Arc<Snapshot>) {
+    pub(super) fn serve(&mut self, mut snapshot: Arc<Snapshot>) {
+        if !self.supports_slots && snapshot.table.slot_inputs().is_some() {
+            snapshot = snapshot.variant(Arc::new(snapshot.table.without_slots()));
+        }
         for (kind, state) in &mut self.types {
             let newer = snapshot.table.of(*kind);
             state.subscription.rebase(newer);
@@ -318,6 +330,7 @@ impl XdsStream {
             metadata_goes,
             self.retention.deadline,
             self.retention.next_gauge_refresh,
+            self.slots.deadline,
         ];
         deadlines.chain(others.into_iter().flatten()).min()
     }
@@ -328,6 +341,7 @@ impl XdsStream {
         states
             .filter_map(|state| state.in_flight.back())
             .any(|flight| flight.sent_at >= since)
+            || (kinds.contains(&ResourceType::Route) && self.slots.awaits_reply())
     }
 
     /// What is not sent yet, and why.

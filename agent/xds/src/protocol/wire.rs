@@ -1,6 +1,7 @@
 //! A response as the bytes of a gRPC message, produced piece by piece. A large resource is never copied: all streams
 //! send the snapshot's own bytes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -42,10 +43,11 @@ pub struct ResponseChunks {
 }
 
 /// What surrounds each resource of a response.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 struct Layout {
     variant: XdsVariant,
     kind: ResourceType,
+    version_suffixes: BTreeMap<Arc<str>, String>,
 }
 
 impl ResponseChunks {
@@ -57,6 +59,7 @@ impl ResponseChunks {
             version_info,
             resources,
             removals,
+            version_suffixes,
         } = push;
         let type_url = kind.type_url().to_owned();
         let head = match variant {
@@ -76,7 +79,11 @@ impl ResponseChunks {
             }
             .encode_to_vec(),
         };
-        let layout = Layout { variant, kind };
+        let layout = Layout {
+            variant,
+            kind,
+            version_suffixes,
+        };
 
         let resources_length: usize = resources
             .iter()
@@ -102,6 +109,7 @@ impl ResponseChunks {
         let layout = Layout {
             variant,
             kind: ResourceType::Runtime,
+            version_suffixes: BTreeMap::new(),
         };
         Some(Self {
             layout,
@@ -145,38 +153,42 @@ impl Iterator for ResponseChunks {
 }
 
 impl Layout {
+    fn version(&self, resource: &Resource) -> String {
+        resource.version_info() + self.version_suffixes.get(&resource.name).map_or("", String::as_str)
+    }
+
     /// Route configurations with different names share a body. The name is appended: in protobuf, a field's last
     /// occurrence wins.
-    fn appended_name(self, resource: &Resource) -> Option<&[u8]> {
+    fn appended_name<'r>(&self, resource: &'r Resource) -> Option<&'r [u8]> {
         (self.kind == ResourceType::Route).then(|| resource.name.as_bytes())
     }
 
-    fn value_len(self, resource: &Resource) -> usize {
+    fn value_len(&self, resource: &Resource) -> usize {
         match self.appended_name(resource) {
             Some(name) => resource.body.len() + field_len(ROUTE_CONFIGURATION_NAME, name.len()),
             None => resource.body.len(),
         }
     }
 
-    fn any_len(self, resource: &Resource) -> usize {
+    fn any_len(&self, resource: &Resource) -> usize {
         field_len(TYPE_URL, self.kind.type_url().len()) + field_len(VALUE, self.value_len(resource))
     }
 
-    fn entry_len(self, resource: &Resource) -> usize {
+    fn entry_len(&self, resource: &Resource) -> usize {
         match self.variant {
             XdsVariant::Sotw => self.any_len(resource),
             XdsVariant::Delta => {
-                field_len(VERSION, resource.version_info().len())
+                field_len(VERSION, self.version(resource).len())
                     + field_len(NAME, resource.name.len())
                     + field_len(RESOURCE, self.any_len(resource))
             }
         }
     }
 
-    fn put_before(self, resource: &Resource, buffer: &mut Vec<u8>) {
+    fn put_before(&self, resource: &Resource, buffer: &mut Vec<u8>) {
         put_field_head(buffer, RESOURCES, self.entry_len(resource));
         if self.variant == XdsVariant::Delta {
-            put_field(buffer, VERSION, resource.version_info().as_bytes());
+            put_field(buffer, VERSION, self.version(resource).as_bytes());
             put_field(buffer, NAME, resource.name.as_bytes());
             put_field_head(buffer, RESOURCE, self.any_len(resource));
         }
@@ -184,7 +196,7 @@ impl Layout {
         put_field_head(buffer, VALUE, self.value_len(resource));
     }
 
-    fn put_after(self, resource: &Resource, buffer: &mut Vec<u8>) {
+    fn put_after(&self, resource: &Resource, buffer: &mut Vec<u8>) {
         if let Some(name) = self.appended_name(resource) {
             put_field(buffer, ROUTE_CONFIGURATION_NAME, name);
         }
@@ -216,6 +228,7 @@ mod tests {
                 let version_info = "v".to_owned();
                 let removals = vec!["gone".into()];
                 let push = Push {
+                    version_suffixes: BTreeMap::new(),
                     kind,
                     nonce,
                     version_info,

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use gateway_xds::MetadataScope;
+
 use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, table};
 use crate::cache::{FleetMetadata, Snapshot};
 use crate::protocol::metadata::DRAIN_MARGIN;
@@ -26,7 +28,11 @@ fn snapshot(has_readers: bool, route_version: u8) -> Snapshot {
     let mut snapshot = Snapshot::new(Arc::from("key"), wire, SystemTime::UNIX_EPOCH);
     snapshot.metadata = FleetMetadata {
         translated: resources("metadata"),
-        has_readers,
+        scope: if has_readers {
+            MetadataScope::Everything
+        } else {
+            MetadataScope::None
+        },
         drain_time: Some(DRAIN_TIME),
         service_backends: Arc::default(),
     };

@@ -414,7 +414,10 @@ impl GeneratedResources {
     pub(crate) fn contains(&self, kind: ResourceType, name: &str) -> bool {
         match kind {
             ResourceType::Listener => self.listeners.contains(name),
-            ResourceType::Route => self.route_configurations.contains(name),
+            ResourceType::Route => self
+                .route_configurations
+                .iter()
+                .any(|own| plain_name(own) == plain_name(name)),
             ResourceType::Cluster | ResourceType::Endpoints => self.clusters.contains(name),
             ResourceType::Secret | ResourceType::Runtime => false,
         }

@@ -318,7 +318,7 @@ fn listener_wait(
     let mut configurations = filter_chains(&listener).flat_map(route_configurations);
     let Some(missing) = configurations.find(|name| !admin.routes.contains(name)) else {
         return Some(WaitReason {
-            what: "a certificate, or the first download of a JWKS or Wasm module".to_owned(),
+            what: "a certificate, or the first download of a Wasm or dynamic module".to_owned(),
             fix: "check that the proxy can reach the servers that the listener's policies name; its log has the errors",
         });
     };

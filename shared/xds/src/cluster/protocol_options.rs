@@ -21,7 +21,7 @@ use crate::message::values::{boolean, duration, extension, percent, uint32};
 use crate::route::hash_policy::hash_policies;
 
 /// The key of these options in a cluster's `typed_extension_protocol_options`.
-pub(super) const KEY: &str = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
+pub(crate) const KEY: &str = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
 
 const MAX_STREAMS: u32 = 100;
 const STREAM_WINDOW: u32 = 64 * 1024;
@@ -166,6 +166,11 @@ pub(super) fn upstream_options(
         http_filters: filters,
         ..HttpProtocolOptions::default()
     }))
+}
+
+/// The HTTP version of a cluster without these options.
+pub(crate) fn default_version() -> UpstreamProtocolOptions {
+    explicit(ProtocolConfig::HttpProtocolOptions(Http1ProtocolOptions::default()))
 }
 
 /// Chooses the upstream HTTP version; the first case that applies wins.

@@ -10,7 +10,7 @@ use crate::message::string_match::exact;
 use crate::message::values::boolean;
 use crate::problem::BuildError;
 
-pub(super) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.health_check", chain);
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.health_check", chain);
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     match &chained.listener.health_check {

@@ -68,7 +68,7 @@ pub(super) fn enable(route: &mut Route, name: String) {
 }
 
 /// The per-filter config that enables a filter without overriding its config.
-pub(super) fn enabling_config() -> Any {
+pub(crate) fn enabling_config() -> Any {
     pack(&FilterConfig {
         config: Some(Any::default()),
         ..FilterConfig::default()

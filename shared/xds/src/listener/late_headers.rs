@@ -27,7 +27,12 @@ pub(super) fn local_reply_config(source: &HcmSource<'_>) -> Result<Option<LocalR
     if !source.routes().any(may_replace_responses) {
         return Ok(None);
     }
-    let headers_to_add = LateHeaders::from_listener(source.listener)?.repeatable();
+    standing_local_reply_config(source.listener)
+}
+
+/// The local reply config of `listener`, whatever its routes are.
+pub(crate) fn standing_local_reply_config(listener: &HttpListener) -> Result<Option<LocalReplyConfig>, BuildError> {
+    let headers_to_add = LateHeaders::from_listener(listener)?.repeatable();
     if headers_to_add.is_empty() {
         return Ok(None);
     }

@@ -55,7 +55,7 @@ pub fn put_field_head(buffer: &mut Vec<u8>, tag: u32, len: usize) {
 }
 
 /// Adds a length-delimited field whose content is written by `content`.
-pub(super) fn put_message(buffer: &mut Vec<u8>, tag: u32, content: impl FnOnce(&mut Vec<u8>)) {
+pub(crate) fn put_message(buffer: &mut Vec<u8>, tag: u32, content: impl FnOnce(&mut Vec<u8>)) {
     // The length is only known afterwards. Most lengths take one byte, so reserve that.
     put_field_head(buffer, tag, 0);
     let start = buffer.len();

@@ -27,7 +27,7 @@ use crate::message::predicate::{action, all_of, any_of, cel_predicate, header_ma
 use crate::message::values::{extension, hundredths};
 use crate::telemetry::request_log::MISDIRECTED_ROUTE;
 
-const FILTER: &str = "envoy.filters.http.misdirected";
+pub(crate) const FILTER: &str = "envoy.filters.http.misdirected";
 const MALFORMED_HOST_FILTER: &str = "envoy.filters.http.malformed_host";
 
 /// The hostnames of the port's other TLS listeners, if the certificates of `listener` overlap with theirs.

@@ -8,13 +8,16 @@ pub(super) mod changes;
 pub(super) mod fragment;
 pub(super) mod hashed_name;
 pub(super) mod listeners;
+pub(super) mod metadata_scope;
 pub(super) mod registry;
 pub(super) mod resources;
 pub mod route_configuration;
 pub(super) mod shared_clusters;
+pub(super) mod slot_plan;
 pub(super) mod slots;
 pub(super) mod virtual_hosts;
 
+use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -22,7 +25,9 @@ use bytes::Bytes;
 use hashed_name::{HASH_MARK, usual_name};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
+use metadata_scope::MetadataScope;
 use serde::{Deserialize, Serialize};
+use slot_plan::{SlotInputs, SlotPlan};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 /// The kinds of resource a fleet is served, in the order they are pushed (make before break: what is referred to first).
@@ -246,6 +251,52 @@ pub struct XdsResources {
     listeners: ResourcesOfType,
     routes: ResourcesOfType,
     runtimes: ResourcesOfType,
+    /// These two are only set on the wire.
+    pub(crate) metadata_scope: MetadataScope,
+    pub(crate) slots: Option<Arc<FleetSlots>>,
+}
+
+/// The filter slots of a fleet.
+#[derive(Debug, PartialEq)]
+pub(crate) struct FleetSlots {
+    pub(crate) inputs: Arc<SlotInputs>,
+    /// By route configuration.
+    pub(crate) plans: BTreeMap<Arc<str>, Arc<SlotPlan>>,
+    /// The resources with the filters in the listeners.
+    pub(crate) listed: Arc<XdsResources>,
+}
+
+#[doc(hidden)]
+impl XdsResources {
+    /// How much metadata the resources have on the wire.
+    pub const fn metadata_scope(&self) -> MetadataScope {
+        self.metadata_scope
+    }
+
+    /// What the slots were made from, if the listeners have any.
+    pub fn slot_inputs(&self) -> Option<&Arc<SlotInputs>> {
+        Some(&self.slots.as_ref()?.inputs)
+    }
+
+    /// The slots of the route configuration `name`. One that has any must be sent as [`SlotPlan::bind`] writes it.
+    pub fn slot_plan(&self, name: &str) -> Option<&Arc<SlotPlan>> {
+        self.slots.as_ref()?.plans.get(name)
+    }
+
+    /// The resources for a client that can't use slots.
+    #[must_use]
+    pub fn without_slots(&self) -> Self {
+        let mut result = self.clone();
+        if let Some(slots) = result.slots.take() {
+            result.routes = slots.listed.routes.clone();
+            for listener in slots.listed.listeners.iter() {
+                if self.listeners.get(&listener.name).is_some() {
+                    result.listeners.insert(Arc::clone(listener));
+                }
+            }
+        }
+        result
+    }
 }
 
 impl XdsResources {

@@ -15,11 +15,19 @@ const TIMEOUT_MILLISECONDS: u32 = 2_000;
 
 /// Adds the log's cluster to `table`, and returns the name of the cluster that the log is sent through.
 pub(crate) fn add(options: &XdsBuildOptions, table: &mut XdsResources) -> &'static str {
-    let Some(cluster) = &options.log_cluster else {
-        return "xds_cluster";
-    };
-    table.of_mut(ResourceType::Cluster).insert(Arc::clone(cluster));
-    NAME
+    if let Some(cluster) = &options.log_cluster {
+        table.of_mut(ResourceType::Cluster).insert(Arc::clone(cluster));
+    }
+    name_in(table)
+}
+
+/// The cluster that the listeners of `table` send the log through.
+pub(crate) fn name_in(table: &XdsResources) -> &'static str {
+    if table.of(ResourceType::Cluster).get(NAME).is_some() {
+        NAME
+    } else {
+        "xds_cluster"
+    }
 }
 
 /// The service that the request log is sent to through `cluster`.

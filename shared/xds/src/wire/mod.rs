@@ -4,9 +4,11 @@
 //! 2. [`names`] gives each cluster and secret a name that never changes its meaning.
 //! 3. [`rewrite`] copies the resources with these names. It leaves out the `envoy-gateway` metadata unless something can
 //!    read that, because it is most of Envoy's work on a route configuration.
+//! 4. [`filter_slots`](crate::filter_slots) takes the filters of routes out of the listeners.
 //!
 //! Each step only looks at what has changed since the previous table.
 
+mod drains;
 mod guard;
 mod items;
 mod names;
@@ -31,7 +33,11 @@ use survey::UseChanges;
 use uses::{ALL_DESTINATIONS, ResourceUse, ResourceUses};
 
 use crate::filter_hash::plain_name;
+use crate::filter_slots::credential_injector::inject_in_clusters;
+use crate::filter_slots::listeners::SlotCache;
 use crate::table::hashed_name::NameHash;
+use crate::table::metadata_scope::MetadataScope;
+use crate::table::slot_plan::SlotInputs;
 use crate::table::{Resource, ResourceType, ResourcesOfType, XdsResourceChange, XdsResources};
 
 /// What the proxies of one fleet get.
@@ -47,12 +53,17 @@ pub struct WireXds {
 #[derive(Clone, Debug, Default)]
 pub struct WireCache {
     /// The previous input, and the result for it.
-    table: Arc<XdsResources>,
-    bootstrap: Option<String>,
+    input: Option<(Arc<XdsResources>, MetadataScope)>,
+    bootstrap: String,
     result: WireXds,
+    slot_inputs: Option<Arc<SlotInputs>>,
+    slots: SlotCache,
+    /// The input with credentials in clusters, and the result without slots.
+    table: Arc<XdsResources>,
+    listed: Arc<XdsResources>,
     uses: ResourceUses,
     names: WireNames,
-    keeps_metadata: bool,
+    metadata_scope: MetadataScope,
     /// The hashes that listeners have added to the names of route configurations.
     route_config_hashes: BTreeMap<Arc<str>, Option<NameHash>>,
     /// The route configurations as they are sent, by plain name.
@@ -67,40 +78,69 @@ impl WireCache {
     /// of what its cluster means.
     pub fn set_service_backends(&mut self, backends: &BTreeSet<ObjectKey>) {
         if self.names.service_backends != *backends {
-            *self = Self::default();
+            *self = Self {
+                slot_inputs: self.slot_inputs.take(),
+                ..Self::default()
+            };
             self.names.service_backends.clone_from(backends);
+        }
+    }
+
+    /// Gives the listeners filter slots, or takes them away.
+    #[doc(hidden)]
+    pub fn set_slot_inputs(&mut self, inputs: Option<Arc<SlotInputs>>) {
+        if self.slot_inputs != inputs {
+            self.slot_inputs = inputs;
+            self.input = None;
         }
     }
 
     /// What proxies get of `table`, if nothing outside it can read the metadata. The result doesn't depend on the IR.
     pub fn update(&mut self, table: &Arc<XdsResources>, _ir: &Xds) -> WireXds {
-        self.follow(table, None);
-        self.result.clone()
+        self.update_with(table, MetadataScope::None, "")
     }
 
     /// What proxies get of `table`, with all metadata. Clusters keep their usual names if these are in `bootstrap`, the
     /// text of the user's changes to Envoy's bootstrap.
     pub fn update_with_metadata(&mut self, table: &Arc<XdsResources>, bootstrap: &str) -> Arc<XdsResources> {
-        self.follow(table, Some(bootstrap));
-        Arc::clone(&self.result.resources)
+        self.update_with(table, MetadataScope::Everything, bootstrap).resources
     }
 
-    fn follow(&mut self, table: &Arc<XdsResources>, bootstrap: Option<&str>) {
-        if Arc::ptr_eq(&self.table, table) && self.bootstrap.as_deref() == bootstrap {
-            return;
+    /// What proxies get of `table`, with at least this `scope` of metadata.
+    #[doc(hidden)]
+    pub fn update_with(&mut self, table: &Arc<XdsResources>, scope: MetadataScope, bootstrap: &str) -> WireXds {
+        if let Some((old_table, old_scope)) = self.input.replace((Arc::clone(table), scope))
+            && Arc::ptr_eq(&old_table, table)
+            && old_scope == scope
+            && self.bootstrap == bootstrap
+        {
+            return self.result.clone();
         }
+        if let Some(inputs) = self.slot_inputs.clone() {
+            self.follow(&inject_in_clusters(table, &inputs), scope, bootstrap);
+            self.result.resources = Arc::new(self.slots.with_slots(&self.listed, &inputs));
+        } else {
+            self.follow(table, scope, bootstrap);
+            self.result.resources = Arc::clone(&self.listed);
+        }
+        self.result.clone()
+    }
+
+    /// Brings the readers and the resources without slots up to date.
+    fn follow(&mut self, table: &Arc<XdsResources>, least_scope: MetadataScope, bootstrap: &str) {
         let previous = std::mem::replace(&mut self.table, Arc::clone(table));
         let changed_uses = self.survey(&previous, bootstrap);
-        let readers = self.uses.metadata_readers();
+        self.result.readers = self.uses.metadata_readers();
 
         let mut renamed = RenamedResources::default();
-        let keeps_metadata = bootstrap.is_some() || !readers.is_empty();
-        if std::mem::replace(&mut self.keeps_metadata, keeps_metadata) != keeps_metadata {
+        let scope = self.uses.metadata_scope().max(least_scope);
+        if std::mem::replace(&mut self.metadata_scope, scope) != scope {
             renamed.add_everything();
         }
 
         // Each type only refers to those before it, except that listeners name their route configurations.
-        let mut wire = XdsResources::clone(&self.result.resources);
+        let mut wire = XdsResources::clone(&self.listed);
+        wire.metadata_scope = scope;
         for name in self.outdated(
             ResourceType::Secret,
             &previous,
@@ -120,15 +160,14 @@ impl WireCache {
         *wire.of_mut(ResourceType::Route) = self.route_configs(&previous, &renamed);
         *wire.of_mut(ResourceType::Runtime) = table.of(ResourceType::Runtime).clone();
 
-        let resources = Arc::new(wire);
-        self.result = WireXds { resources, readers };
+        self.listed = Arc::new(wire);
     }
 
     /// Updates the uses, and returns those that have appeared or gone since the `previous` table.
-    fn survey(&mut self, previous: &XdsResources, bootstrap: Option<&str>) -> Vec<ResourceUse> {
+    fn survey(&mut self, previous: &XdsResources, bootstrap: &str) -> Vec<ResourceUse> {
         let mut survey = UseChanges::default();
-        let old_bootstrap = std::mem::replace(&mut self.bootstrap, bootstrap.map(str::to_owned));
-        survey.compare_bootstraps(&old_bootstrap.unwrap_or_default(), bootstrap.unwrap_or_default());
+        let old_bootstrap = std::mem::replace(&mut self.bootstrap, bootstrap.to_owned());
+        survey.compare_bootstraps(&old_bootstrap, bootstrap);
 
         for kind in [ResourceType::Cluster, ResourceType::Listener] {
             for name in changed_names(kind, previous, &self.table) {
@@ -164,7 +203,7 @@ impl WireCache {
         for changed in changed_uses {
             match changed {
                 ResourceUse::Name(name, _) if name != ALL_DESTINATIONS => concerned.extend(resources.get(name)),
-                ResourceUse::Name(..) | ResourceUse::ReadingFilter(_) => prefixes.extend([""]),
+                ResourceUse::Name(..) | ResourceUse::ReadingFilter(..) => prefixes.extend([""]),
                 ResourceUse::Prefix(prefix) => prefixes.extend([prefix.as_str()]),
                 ResourceUse::Metadata(..) => {}
             }
@@ -214,7 +253,8 @@ impl WireCache {
 
         // Whatever cluster it refers to keeps its name, though `names` may not say so yet.
         let clusters = std::mem::take(&mut self.names.clusters);
-        let rewriter = || WireRewriter::new(&self.names, self.keeps_metadata || new.keeps_metadata);
+        let keeps_metadata = new.keeps_metadata || self.metadata_scope == MetadataScope::Everything;
+        let rewriter = || WireRewriter::new(&self.names, keeps_metadata);
         let sent_cluster = cluster.map(|cluster| {
             let body = rewriter().cluster(&cluster.body, new);
             sent_resource(cluster, wire_name(&name, new.cluster), &body)
@@ -297,8 +337,8 @@ impl WireCache {
         Resource::new(Arc::clone(&config.name), body.into_boxed_slice())
     }
 
-    const fn rewriter(&self) -> WireRewriter<'_> {
-        WireRewriter::new(&self.names, self.keeps_metadata)
+    fn rewriter(&self) -> WireRewriter<'_> {
+        WireRewriter::new(&self.names, self.metadata_scope >= MetadataScope::Routes)
     }
 }
 

@@ -2,8 +2,8 @@
 //!
 //! | Resource | Its name has a hash of |
 //! |---|---|
-//! | A cluster that routes refer to | Its backends, settings and secrets, and the addresses in a Backend. Not weights, or the endpoints of a Service |
-//! | A cluster that a listener's HTTP filter calls | The same without addresses, since a new name drains the listener |
+//! | A cluster that routes refer to | Its backends, settings and secrets, the addresses in a Backend, and whether its routes read its metadata. Not weights, or the endpoints of a Service |
+//! | A cluster that a listener's HTTP filter calls | The same without addresses, since a new name replaces the filter |
 //! | The cluster of a TCP, TLS or UDP route | The filter chains that forward to it. It changes in place unless those change anyway |
 //! | Endpoints | The above and the cluster's settings, so that the two change together |
 //! | An injected credential, or the CA of a backend | Its content |
@@ -22,7 +22,7 @@ use rustc_hash::FxHashMap;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::guard::{BackendsLabel, can_be_guarded};
-use super::owners::{ClusterOwner, cluster_owner, is_injected_credential, is_named_after_referrer, uses_http3};
+use super::owners::{ClusterOwner, can_be_rebuilt, cluster_owner, is_injected_credential, is_named_after_referrer};
 use super::shapes::{self, FieldContent, NAME, VALUE, content_at, shaped_fields, text};
 use super::survey::secrets_of;
 use super::uses::{ALL_DESTINATIONS, NameUse, ResourceUses};
@@ -49,8 +49,7 @@ pub(super) struct ClusterNaming {
     pub(super) cluster: Option<NameHash>,
     pub(super) endpoints: Option<NameHash>,
     pub(super) guard: Option<BackendsLabel>,
-    /// Envoy ends the UDP sessions and the filters' calls of a cluster that it replaces, and can crash with HTTP/3. So a new
-    /// reader of metadata must not change such a cluster.
+    /// Whether it has its metadata in every scope: because its routes read that, or because it must not change for a reader.
     pub(super) keeps_metadata: bool,
 }
 
@@ -102,16 +101,17 @@ pub(super) fn cluster_naming(
     names: &WireNames,
 ) -> ClusterNaming {
     let name = &*cluster.name;
-    let Some(owner) = cluster_owner(name) else {
-        return ClusterNaming::default();
-    };
-    let is_called_by_listener = uses.of(name).any(|how| how == NameUse::CalledByListener);
-    let is_called = is_called_by_listener || matches!(owner, ClusterOwner::Mirror | ClusterOwner::Policy);
-    let is_immutable = is_called || uses_http3(&cluster.body);
+    let has_metadata_reader = uses.has_reader(name, NameUse::MetadataRead);
     let mut naming = ClusterNaming {
-        keeps_metadata: is_immutable || uses.of(name).any(|how| matches!(how, NameUse::Datagrams(_))),
+        keeps_metadata: has_metadata_reader,
         ..ClusterNaming::default()
     };
+    let Some(owner) = cluster_owner(name) else {
+        return naming;
+    };
+    let is_called_by_listener = uses.of(name).any(|how| how == NameUse::CalledByListener);
+    let is_immutable = is_called_by_listener || !can_be_rebuilt(name, &cluster.body);
+    naming.keeps_metadata |= is_immutable || uses.of(name).any(|how| matches!(how, NameUse::Datagrams(_)));
 
     let secrets = secrets_of(&cluster.name, &cluster.body);
     let proxies = forwarding_proxies(name, uses);
@@ -120,11 +120,15 @@ pub(super) fn cluster_naming(
     if is_read(name, owner, uses) || (owner == ClusterOwner::Backend && proxies.is_some()) {
         let is_guarded = owner == ClusterOwner::Rule && can_be_guarded(&cluster.body);
         naming.guard = is_guarded.then_some(BackendsLabel(identity.0));
+        naming.keeps_metadata |= proxies.is_none();
         return naming;
     }
 
     let mut whole = identity;
     add_settings(&mut whole, &cluster.body, is_immutable);
+    if has_metadata_reader {
+        whole.add(NAMESPACE.as_bytes());
+    }
     for NameHash(content) in secrets.iter().filter_map(|secret| names.secrets.get(secret.as_str())) {
         whole.add_hash(*content);
     }

@@ -66,7 +66,7 @@ pub fn can_be_rebuilt(name: &str, cluster: &[u8]) -> bool {
 }
 
 /// Whether the encoded `cluster` has a QUIC socket. Envoy can crash when it replaces such a cluster under traffic.
-pub(super) fn uses_http3(cluster: &[u8]) -> bool {
+fn uses_http3(cluster: &[u8]) -> bool {
     memchr::memmem::find(cluster, b".quic.v3.QuicUpstreamTransport").is_some()
 }
 

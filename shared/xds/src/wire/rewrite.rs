@@ -25,6 +25,8 @@ const SPARE_CAPACITY: usize = 1024;
 const MAX_SEARCHES: usize = 16;
 /// The field number of `LbEndpoint.metadata`.
 const ENDPOINT_METADATA: u32 = 3;
+/// The field number of `JwksAsyncFetch.fast_listener`.
+const FAST_LISTENER: u32 = 1;
 /// The field numbers of `http_health_check.host` and `grpc_health_check.authority`.
 const CHECKED_HOSTS: [(u32, u32); 2] = [(8, 1), (11, 2)];
 
@@ -237,6 +239,11 @@ impl<'n> WireRewriter<'n> {
             FieldContent::ConnectionManager => self.nested(field, |this| this.connection_manager(content)),
             FieldContent::HttpFilter => self.nested(field, |this| this.message(content, shapes::HTTP_FILTER)),
             FieldContent::Oidc => self.nested(field, |this| this.message(content, shapes::OIDC)),
+            // No listener waits for one policy's key server. A request that comes before the keys downloads them itself.
+            FieldContent::KeyFetch => self.nested(field, |this| {
+                prost::encoding::bool::encode(FAST_LISTENER, &true, &mut this.out);
+                this.out.extend_from_slice(content);
+            }),
             FieldContent::Any(known) => self.nested(field, |this| this.any(content, packed_part(content, known))),
             FieldContent::Metadata => self.metadata(field, shapes::METADATA),
             FieldContent::Cluster(role) => self.cluster_reference(field, role),

@@ -101,6 +101,9 @@ const NON_READERS: &[&str] = &[
 /// The command operators that read the metadata of a request, which isn't ours.
 const DYNAMIC_COMMANDS: [&[u8]; 2] = [b"%DYNAMIC_METADATA", b"%METADATA(DYNAMIC:"];
 
+/// What reads the metadata of routes or listeners, and never that of a cluster.
+const ROUTE_READERS: &str = r"%METADATA\((?:ROUTE|VIRTUAL_HOST|LISTENER)|xds(?:\.|\x12.)(?:route|virtual_host|listener)_|\xaa\x01.envoy-gateway|type\.googleapis\.com/envoy\.extensions\.filters\.http\.lua\.";
+
 /// The attributes below `xds` that contain no metadata of a route or cluster.
 const PLAIN_ATTRIBUTES: &str = "cluster_name|filter_chain_name|listener_direction|node|route_name|virtual_host_name";
 
@@ -125,6 +128,7 @@ struct Patterns {
     nameless_xds: Regex,
     /// The cluster's name as a command operator, or as an attribute that an extension asks for.
     cluster_name: Regex,
+    route_reader: Regex,
 }
 
 impl Patterns {
@@ -138,6 +142,7 @@ impl Patterns {
             cel: on_bytes(r"CEL\(|ExpressionFilter|CelMatcher")?,
             xds: xds(PLAIN_ATTRIBUTES)?,
             nameless_xds: xds(NAMELESS_ATTRIBUTES)?,
+            route_reader: on_bytes(ROUTE_READERS)?,
             cluster_name: on_bytes(r"UPSTREAM_CLUSTER_RAW|xds\.cluster_name")?,
         })
     }
@@ -182,6 +187,12 @@ pub(super) fn metadata_access(encoded: &[u8]) -> Option<MetadataAccess> {
     } else {
         None
     }
+}
+
+/// Whether `encoded` can read the metadata of a request's cluster or endpoints.
+pub(super) fn reads_cluster_metadata(encoded: &[u8]) -> bool {
+    let Ok(patterns) = &*PATTERNS else { return true };
+    metadata_access(&patterns.route_reader.replace_all(encoded, b" ")).is_some()
 }
 
 /// Whether `encoded` can read the real name of a request's cluster.

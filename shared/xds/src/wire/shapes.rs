@@ -3,8 +3,8 @@
 //! The tables need only list what translation writes. A name in any other field counts as read, and so it stays as it is.
 
 use FieldContent::{
-    AccessLog, Any, ChoosesCluster, Cluster, ConnectionManager, Endpoints, FilterKey, HttpFilter, Items, Label,
-    Message, Metadata, Oidc, Proxy, ReadsCluster, RouteConfig, Secret,
+    AccessLog, Any, ChoosesCluster, Cluster, ConnectionManager, Endpoints, FilterKey, HttpFilter, Items, KeyFetch,
+    Label, Message, Metadata, Oidc, Proxy, ReadsCluster, RouteConfig, Secret,
 };
 
 use crate::message::encode::{contents, fields};
@@ -27,6 +27,8 @@ pub(super) enum FieldContent {
     HttpFilter,
     /// An `OAuth2Config`.
     Oidc,
+    /// A `JwksAsyncFetch`.
+    KeyFetch,
     AccessLog,
     Any(KnownTypes),
     Metadata,
@@ -161,7 +163,8 @@ const EXT_AUTH: Shape = &[
     (3, "http_service", Message(&[(1, "server_uri", HTTP_URI)])),
     (13, "stat_prefix", Label),
 ];
-const JWT_PROVIDER: FieldContent = Message(&[(3, "remote_jwks", Message(&[(1, "http_uri", HTTP_URI)]))]);
+const JWT_PROVIDER: FieldContent = Message(&[(3, "remote_jwks", Message(REMOTE_JWKS))]);
+const REMOTE_JWKS: Shape = &[(1, "http_uri", HTTP_URI), (3, "async_fetch", KeyFetch)];
 /// The paths from an `OAuth2Config` to the URL of its token endpoint, and to its client ID.
 pub(super) const OIDC_CLIENT: [[u32; 2]; 2] = [[1, 1], [3, 1]];
 pub(super) const OIDC: Shape = &[

@@ -6,7 +6,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::items::EarlierItems;
 use super::owners::{cluster_words, is_extension_backend, is_owned_name, texts_with_names};
-use super::search::{has_unlisted_extension, metadata_access, reads_cluster_name};
+use super::search::{has_unlisted_extension, metadata_access, reads_cluster_metadata, reads_cluster_name};
 use super::shapes::{
     self, ClusterRole, FieldContent, NAME, Shape, VALUE, content_at, packed_part, shaped_fields, text,
 };
@@ -106,6 +106,7 @@ fn own_uses(site: Site<'_>, shape: Shape, is_route: bool, message: &[u8]) -> Vec
             )
         {
             access = metadata_access(field.whole);
+            walk.may_read_metadata = access.is_some();
         }
         walk.field(field.part, field.whole, field.content);
     }
@@ -133,6 +134,9 @@ struct Walk<'n> {
     destinations: Vec<String>,
     /// Whether it reads their names.
     reads_cluster: bool,
+    /// Whether it reads any metadata, and whether theirs.
+    may_read_metadata: bool,
+    reads_metadata: bool,
     /// The hashes of the names of the HTTP filters that it configures.
     filters: Vec<u64>,
     /// The hash of the filter chain or listener filter that is being searched.
@@ -147,6 +151,8 @@ impl<'n> Walk<'n> {
             secrets: Vec::new(),
             destinations: Vec::new(),
             reads_cluster: false,
+            may_read_metadata: false,
+            reads_metadata: false,
             filters: Vec::new(),
             proxy: 0,
         }
@@ -157,6 +163,10 @@ impl<'n> Walk<'n> {
             for filter in &self.filters {
                 self.uses
                     .push(ResourceUse::Name(cluster.clone(), NameUse::BehindFilter(*filter)));
+            }
+            if self.reads_metadata {
+                self.uses
+                    .push(ResourceUse::Name(cluster.clone(), NameUse::MetadataRead));
             }
             if self.reads_cluster {
                 self.uses.push(ResourceUse::Name(cluster, NameUse::Read));
@@ -196,7 +206,11 @@ impl<'n> Walk<'n> {
             Some(FieldContent::ReadsCluster) => self.reads_cluster = true,
             Some(FieldContent::ChoosesCluster) => self.uses.push(ResourceUse::Prefix(String::new())),
             Some(
-                FieldContent::Items(_) | FieldContent::Endpoints | FieldContent::RouteConfig | FieldContent::Label,
+                FieldContent::Items(_)
+                | FieldContent::Endpoints
+                | FieldContent::RouteConfig
+                | FieldContent::Label
+                | FieldContent::KeyFetch,
             ) => {}
             // The agent removes the hashes from its own log.
             Some(FieldContent::AccessLog) if is_request_log(content) => {}
@@ -206,14 +220,23 @@ impl<'n> Walk<'n> {
 
     /// A disabled filter only reads the clusters of the routes that enable it.
     fn http_filter(&mut self, filter: &[u8]) {
-        let was_reading = std::mem::take(&mut self.reads_cluster);
+        let was_reading = (self.reads_cluster, self.reads_metadata);
+        self.reads_cluster = false;
+        self.reads_metadata = self.may_read_metadata && reads_cluster_metadata(filter);
         self.message(filter, shapes::HTTP_FILTER);
-        if self.reads_cluster && fields(filter).any(|field| field.number == shapes::FILTER_DISABLED) {
-            let name = content_at(filter, &[NAME]).unwrap_or_default();
-            self.uses.push(ResourceUse::ReadingFilter(xxh3_64(name)));
-            self.reads_cluster = false;
+        if fields(filter).any(|field| field.number == shapes::FILTER_DISABLED) {
+            let name = xxh3_64(content_at(filter, &[NAME]).unwrap_or_default());
+            for (reads, how) in [
+                (&mut self.reads_cluster, NameUse::Read),
+                (&mut self.reads_metadata, NameUse::MetadataRead),
+            ] {
+                if std::mem::take(reads) {
+                    self.uses.push(ResourceUse::ReadingFilter(name, how));
+                }
+            }
         }
-        self.reads_cluster |= was_reading;
+        self.reads_cluster |= was_reading.0;
+        self.reads_metadata |= was_reading.1;
     }
 
     fn oidc(&mut self, config: &[u8]) {
@@ -262,6 +285,7 @@ impl<'n> Walk<'n> {
     /// Searches a `field` that is copied as it is.
     fn unlisted(&mut self, field: &[u8]) {
         self.reads_cluster |= reads_cluster_name(field);
+        self.reads_metadata |= self.may_read_metadata && reads_cluster_metadata(field);
         let texts = texts_with_names(field);
         let may_compute_names = !texts.is_empty() && has_unlisted_extension(field);
         for text in texts {

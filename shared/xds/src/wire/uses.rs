@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::reader::{MetadataAccess, MetadataReader};
 use crate::table::ResourceType;
+use crate::table::metadata_scope::MetadataScope;
 
 /// The most readers of metadata that are listed. One policy can add a reader to thousands of clusters.
 const MAX_READERS: usize = 10;
@@ -20,8 +21,8 @@ pub(super) enum ResourceUse {
     Metadata(ResourceType, Arc<str>, Option<String>, MetadataAccess),
     /// A use of the cluster or secret with this name.
     Name(String, NameUse),
-    /// An HTTP filter that reads the cluster's name on the routes that enable it, by the hash of its own name.
-    ReadingFilter(u64),
+    /// An HTTP filter that reads the clusters of the routes that enable it: the hash of its own name, and what it reads.
+    ReadingFilter(u64, NameUse),
     /// An extension may call any cluster whose name begins like this.
     Prefix(String),
 }
@@ -31,6 +32,8 @@ pub(super) enum ResourceUse {
 pub(super) enum NameUse {
     /// Something reads it, or has it in a field that isn't rewritten.
     Read,
+    /// Something can read the metadata of the cluster or its endpoints.
+    MetadataRead,
     /// A route to the cluster configures the HTTP filter whose name has this hash.
     BehindFilter(u64),
     /// An HTTP filter of a listener calls the cluster.
@@ -80,13 +83,26 @@ impl ResourceUses {
 
     /// Whether something reads `name`.
     pub(super) fn is_read(&self, name: &str) -> bool {
+        self.has_reader(name, NameUse::Read)
+    }
+
+    /// Whether `name` has this `reading` use, itself or through a filter of its routes.
+    pub(super) fn has_reader(&self, name: &str, reading: NameUse) -> bool {
         self.of(name).any(|how| match how {
-            NameUse::Read => true,
-            NameUse::BehindFilter(filter) => self.0.contains_key(&ResourceUse::ReadingFilter(filter)),
-            NameUse::CalledByListener | NameUse::Connections(_) | NameUse::Datagrams(_) | NameUse::OidcClient(_) => {
-                false
-            }
+            NameUse::BehindFilter(filter) => self.0.contains_key(&ResourceUse::ReadingFilter(filter, reading)),
+            direct => direct == reading,
         })
+    }
+
+    /// The metadata that the readers need.
+    pub(super) fn metadata_scope(&self) -> MetadataScope {
+        if self.has_reader(ALL_DESTINATIONS, NameUse::MetadataRead) {
+            MetadataScope::Everything
+        } else if matches!(self.0.keys().next(), Some(ResourceUse::Metadata(..))) {
+            MetadataScope::Routes
+        } else {
+            MetadataScope::None
+        }
     }
 
     /// Whether an extension may call the cluster `name`.

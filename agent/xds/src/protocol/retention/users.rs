@@ -31,9 +31,10 @@ impl XdsStream {
         users
     }
 
-    /// The replaced listeners that drain, or serve while their replacements warm up, and their routes.
+    /// The replaced listeners that drain, or serve while their replacements warm up, their routes, and the filters in slots.
     pub(super) fn draining_users(&self) -> Vec<Arc<Resource>> {
         let mut users = self.retention.replaced_listeners.clone();
+        users.extend(self.slots.filters().cloned());
         if let Some(routes) = self.types.get(&ResourceType::Route) {
             users.extend(
                 routes
@@ -57,6 +58,7 @@ impl XdsStream {
             && routes.is_some()
             && !self.is_switching()
             && !self.user_types().any(is_unknown)
+            && self.slots.filters().all(|filter| !filter.body.is_empty())
         {
             self.retention.reported = None;
         }

@@ -395,7 +395,8 @@ impl<'a> FleetResources<'a> {
         routes: &[String],
         older_routes: &BTreeSet<String>,
     ) -> Option<ResourceProblem> {
-        if routes.contains(name) {
+        // With filter slots, a proxy knows it by its plain name.
+        if routes.iter().any(|loaded| loaded == name || loaded == plain_name(name)) {
             return None;
         }
         // The older routes keep serving, and the delivery layer reports what delays the new ones.

@@ -1,0 +1,150 @@
+//! What one proxy has in its filter slots, and the ECDS messages that change it.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::Instant;
+
+use bytes::Bytes;
+use envoy_types::pb::envoy::service::discovery::v3 as discovery;
+use gateway_xds::filter_slots::{SLOT_TYPE_URL, refusing_filter, slot_resource};
+use gateway_xds::table::Resource;
+
+use super::version;
+use crate::protocol::hold::Hold;
+
+/// The version of a slot that has the refusing filter.
+const FREE_VERSION: &str = "free";
+
+/// The slots of one proxy.
+#[derive(Debug, Default)]
+pub(in crate::protocol) struct ProxySlots {
+    /// Those that it subscribes to.
+    pub(super) slots: BTreeMap<Arc<str>, Slot>,
+    /// By route configuration.
+    pub(super) routes: BTreeMap<Arc<str>, RouteSlots>,
+    pub(super) responses: VecDeque<discovery::DeltaDiscoveryResponse>,
+    last_nonce: u64,
+    /// The route configurations that can't be sent yet.
+    pub(in crate::protocol) holds: BTreeMap<Arc<str>, Hold>,
+    /// When a slot can next be reused or freed.
+    pub(in crate::protocol) deadline: Option<Instant>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Slot {
+    /// Its filter once everything in flight is acknowledged. One from an earlier stream has no body.
+    pub(super) filter: Option<Arc<Resource>>,
+    /// Whether it has neither a filter nor the refusing one.
+    pub(super) needs_response: bool,
+    /// The nonce of the response that the proxy has yet to reply to.
+    pub(super) in_flight: Option<u64>,
+    /// Since when no route has named its filter.
+    pub(super) unused_since: Option<Instant>,
+}
+
+/// The slots of one route configuration.
+#[derive(Debug, Default)]
+pub(super) struct RouteSlots {
+    /// The snapshot's version, and the slot for each of its filters.
+    pub(super) wanted: Option<(u64, Vec<usize>)>,
+    /// The versions that the proxy may serve, oldest first, and the slots that each names.
+    pub(super) sent: Vec<(u64, BTreeSet<usize>)>,
+}
+
+impl RouteSlots {
+    pub(super) fn names(&self, slot: usize) -> bool {
+        self.sent.iter().any(|(_, slots)| slots.contains(&slot))
+    }
+}
+
+impl ProxySlots {
+    pub(in crate::protocol) fn filters(&self) -> impl Iterator<Item = &Arc<Resource>> {
+        self.slots.values().filter_map(|slot| slot.filter.as_ref())
+    }
+
+    pub(in crate::protocol) fn awaits_reply(&self) -> bool {
+        self.slots.values().any(|slot| slot.in_flight.is_some())
+    }
+
+    /// Reads which slots are in use from the `versions` of the route configurations that the proxy reconnects with.
+    pub(in crate::protocol) fn note_reported_routes(&mut self, versions: &HashMap<String, String>) {
+        for (name, reported) in versions {
+            self.routes
+                .entry(name.as_str().into())
+                .or_default()
+                .sent
+                .extend(version::parse(reported));
+        }
+    }
+
+    pub(super) fn change_subscription(&mut self, request: &discovery::DeltaDiscoveryRequest) {
+        for name in &request.resource_names_subscribe {
+            let reported = request.initial_resource_versions.get(name);
+            let name: Arc<str> = name.as_str().into();
+            let version = reported.and_then(|version| u64::from_str_radix(version, 16).ok());
+            let slot = Slot {
+                filter: version.map(|version| {
+                    Arc::new(Resource {
+                        name: Arc::clone(&name),
+                        version,
+                        body: Bytes::new(),
+                    })
+                }),
+                needs_response: reported.is_none(),
+                ..Slot::default()
+            };
+            self.slots.insert(name, slot);
+        }
+        for name in &request.resource_names_unsubscribe {
+            self.slots.remove(name.as_str());
+        }
+    }
+
+    /// Handles the reply to the response `nonce`. Returns its filter if that `is_rejected`.
+    pub(super) fn on_reply(&mut self, nonce: u64, is_rejected: bool) -> Option<Arc<Resource>> {
+        let mut rejected = None;
+        for slot in self.slots.values_mut().filter(|slot| slot.in_flight == Some(nonce)) {
+            slot.in_flight = None;
+            if is_rejected && slot.filter.is_some() {
+                // Envoy keeps what the slot had before.
+                slot.needs_response = true;
+                rejected = slot.filter.take();
+            }
+        }
+        rejected
+    }
+
+    /// Queues one response that puts `filter` into the slots `names`, or frees them.
+    pub(super) fn send(&mut self, names: &[&Arc<str>], filter: Option<&Arc<Resource>>) {
+        self.last_nonce += 1;
+        let (version, config) = match filter {
+            Some(filter) => (filter.version_info(), filter.body.clone()),
+            None => (FREE_VERSION.to_owned(), refusing_filter()),
+        };
+        let mut resources = Vec::new();
+        for name in names {
+            let slot = Slot {
+                filter: filter.cloned(),
+                in_flight: Some(self.last_nonce),
+                ..Slot::default()
+            };
+            self.slots.insert(Arc::clone(name), slot);
+            resources.push(discovery::Resource {
+                name: name.to_string(),
+                version: version.clone(),
+                resource: Some(slot_resource(name, &config)),
+                ..discovery::Resource::default()
+            });
+        }
+        self.responses.push_back(discovery::DeltaDiscoveryResponse {
+            resources,
+            type_url: SLOT_TYPE_URL.to_owned(),
+            nonce: self.last_nonce.to_string(),
+            ..discovery::DeltaDiscoveryResponse::default()
+        });
+    }
+
+    pub(super) fn wake_at(&mut self, at: Instant) {
+        self.deadline = Some(self.deadline.map_or(at, |earlier| earlier.min(at)));
+    }
+}
