@@ -258,7 +258,7 @@ impl Translator {
     }
 
     /// Translates `loaded` and publishes the result. `trigger` names the input that changed at `seen`.
-    async fn translate(&mut self, loaded: Arc<LoadedObjects>, trigger: &'static str, seen: SystemTime) -> Schedule {
+    async fn translate(&mut self, mut loaded: Arc<LoadedObjects>, trigger: &'static str, seen: SystemTime) -> Schedule {
         self.outputs
             .metrics
             .loaded(loaded.resources.len(), loaded.errors.len(), loaded.warnings.len());
@@ -267,35 +267,35 @@ impl Translator {
         let mut change_span = self.outputs.tracer.span("change", started);
         change_span.set_string("gateway.trigger", trigger);
         let trace = change_span.children();
-        let mut translate_span = trace.span("translate", started);
-        translate_span.set_count("gateway.objects", loaded.resources.len());
 
         let now = now();
         let answers = Arc::clone(&self.external.answers.borrow_and_update());
-        let mut resources = self.complete_input(&loaded, now, &answers);
-        let rolled_back = self.apply_quarantine(&mut resources, loaded.complete);
-
-        let Some(mut outcome) = self.run_pipeline(resources, translate_span).await else {
+        let Some(mut outcome) = self.translate_objects(&loaded, now, &answers, &trace).await else {
             return Schedule::unpublished(MAX_INTERVAL);
         };
-        for (ir_key, why) in rolled_back {
-            if let Some(snapshot) = outcome.snapshots.get_mut(&ir_key) {
-                snapshot.without = Some(why.into());
-            }
-        }
 
         let wanted = &outcome.translation.wanted;
         if self.external.request(wanted) {
             self.first_wait.record_requests(Instant::now());
         }
         let missing = answers.missing_urls(wanted);
+        let mut valid_for = valid_for(&outcome.translation, now);
         if let Some(wait) = self.wait_for_external_data(&missing) {
             debug!("the translation is waiting for OIDC discovery or Wasm downloads");
-            return Schedule::unpublished(wait);
+            if let Some(others) = self.changes_of_other_namespaces(&loaded, &outcome)
+                && let Some(of_others) = self.translate_objects(&others, now, &answers, &trace).await
+                && self
+                    .wait_for_external_data(&answers.missing_urls(&of_others.translation.wanted))
+                    .is_none()
+            {
+                (loaded, outcome, valid_for) = (Arc::new(others), of_others, valid_for.min(wait));
+            } else {
+                return Schedule::unpublished(wait);
+            }
+        } else {
+            self.change_wait.end(&missing);
         }
-        self.change_wait.end(&missing);
 
-        let valid_for = valid_for(&outcome.translation, now);
         let replaced = publish(
             outcome,
             loaded,
@@ -310,6 +310,39 @@ impl Translator {
             cooldown: cooldown_after(started.elapsed()),
             replaced,
         }
+    }
+
+    /// Translates `loaded` under the quarantine. Returns `None` if that panics.
+    async fn translate_objects(
+        &mut self,
+        loaded: &LoadedObjects,
+        now: Option<Timestamp>,
+        answers: &Arc<Externals>,
+        trace: &Trace,
+    ) -> Option<PipelineOutput> {
+        let mut span = trace.span("translate", Instant::now());
+        span.set_count("gateway.objects", loaded.resources.len());
+        let mut resources = self.complete_input(loaded, now, answers);
+        let rolled_back = self.apply_quarantine(&mut resources, loaded.complete);
+        let mut outcome = self.run_pipeline(resources, span).await?;
+        for (ir_key, why) in rolled_back {
+            if let Some(snapshot) = outcome.snapshots.get_mut(&ir_key) {
+                snapshot.without = Some(why.into());
+            }
+        }
+        Some(outcome)
+    }
+
+    /// What can be published of `loaded` while its `outcome` waits for external data, if anything.
+    fn changes_of_other_namespaces(&self, loaded: &LoadedObjects, outcome: &PipelineOutput) -> Option<LoadedObjects> {
+        let published = self.outputs.latest.borrow().clone()?;
+        let cache = self.outputs.cache.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let waiting = self.change_wait.waiting_namespaces(outcome, &cache)?;
+        let resources = change_wait::other_changes(&published.loaded.resources, &loaded.resources, &waiting)?;
+        Some(LoadedObjects {
+            resources: Arc::new(resources),
+            ..loaded.clone()
+        })
     }
 
     /// The loaded objects with the time, the external data and the retained EnvoyProxies.
