@@ -2,6 +2,9 @@
 
 pub use gateway_pipeline::*;
 
+#[expect(hidden_glob_reexports, reason = "not released")]
+mod drains {}
+
 #[doc(hidden)]
 pub use crate::pipeline as aliases;
 

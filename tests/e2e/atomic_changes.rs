@@ -113,7 +113,11 @@ async fn cluster_whose_name_is_read_refuses_old_routes_instead_of_giving_them_it
     assert_eq!(idle.send(&request).await.expect("a response").backend(), "cart");
 
     let jwt = format!("jwt: {{providers: [{{name: login, localJWKS: {{type: Inline, inline: '{JWKS}'}}}}]}}");
-    shop.write("admin", &policy("SecurityPolicy", &format!("{rule}, {jwt}")));
+    // A setting of the listener makes the idle connection drain, and keep its old routes.
+    let client_settings = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: ClientTrafficPolicy\nmetadata: {name: edge, namespace: infra}\n\
+        spec: {targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}], path: {disableMergeSlashes: true}}";
+    let security = policy("SecurityPolicy", &format!("{rule}, {jwt}"));
+    shop.write("admin", &format!("{security}\n---\n{client_settings}"));
     request
         .send_until(ports::HTTP, |response| response.status == 401, || shop.host.log())
         .await;

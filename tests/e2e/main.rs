@@ -66,6 +66,7 @@ mod metadata;
 mod missing_backends;
 mod monitoring;
 mod nack;
+mod neighbors;
 mod oidc_login;
 mod outages;
 mod ports;

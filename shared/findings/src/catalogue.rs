@@ -344,6 +344,10 @@ catalogue! {
         "Envoy compares only a request's path with `logoutPath` and with the path of `redirectURL`. It ignores a query \
          or a fragment, and doesn't expand command operators.",
         "Use a literal path that starts with `/` and that the application doesn't use.";
+    DRAINS_CONNECTIONS = 2289, Info, "The change drains a listener's connections",
+        "Only `diff` and `analyze --against` report this. Envoy replaces the listener, and closes its WebSockets, gRPC \
+         streams and TCP connections after the drain time, also those of other Routes. Short requests don't fail.",
+        "Apply the change at a time when clients can reconnect, or give the Route a listener of its own.";
     PROXY_SETTING_IGNORED = 2290, Warning, "An invalid setting of an EnvoyProxy is ignored",
         "Proxies run without a metrics setting that is invalid. With `behavior: v1.10`, this also holds for the other \
          telemetry settings and `filterOrder`. The rest of the EnvoyProxy applies.",

@@ -1,6 +1,8 @@
 //! The whole pipeline, from inputs to xDS snapshots, as one call.
 
 mod aliases;
+#[doc(hidden)]
+pub mod drains;
 mod metadata_readers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

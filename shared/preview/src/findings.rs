@@ -12,7 +12,7 @@ use gateway_reports::layers;
 use gateway_reports::other_owners::{add_whom_to_ask, has_other_owner};
 
 use crate::report::{FindingState, PreviewFinding, RequestChange, Suppression, sort};
-use crate::same_mistake;
+use crate::{drains, same_mistake};
 
 /// What makes two findings the same.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,7 +32,11 @@ pub fn compare_findings(
 ) -> Vec<PreviewFinding> {
     let mut before = all_findings(current);
     let mut after = all_findings(proposed);
-    for finding in requests.iter().filter_map(lost_authentication) {
+    for finding in requests
+        .iter()
+        .filter_map(lost_authentication)
+        .chain(drains::findings(current, proposed))
+    {
         after.insert(finding_key(&finding), finding);
     }
 

@@ -9,6 +9,7 @@ extern crate gateway_findings;
 extern crate macro_rules_attribute;
 
 pub mod access;
+mod drains;
 pub mod findings;
 pub mod overlay;
 pub mod report;

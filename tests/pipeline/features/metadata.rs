@@ -235,7 +235,7 @@ spec:
 }
 
 #[test]
-fn reader_that_comes_and_goes_changes_no_listener_and_no_udp_cluster() {
+fn reader_in_one_route_changes_no_listener_and_no_other_cluster() {
     let udp = "apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
 metadata: {name: edge, namespace: infra}
@@ -256,15 +256,18 @@ spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: dns, port: 80}]
     assert!(has_metadata(&before, ResourceType::Cluster, "udproute/"));
     assert!(!has_metadata(&before, ResourceType::Cluster, "httproute/"));
 
-    let filter = header_filter(ROUTE_METADATA);
+    let filter = header_filter("%CLUSTER_METADATA(envoy-gateway:resources)%");
     let rules = format!("  rules: [{{filters: [{filter}], backendRefs: [{{name: cart, port: 80}}]}}]");
     pipeline.write("reader.yaml", &[&http_route("reader", &rules)]);
     let with_reader = snapshot(&pipeline).wire;
     assert!(has_metadata(
         &with_reader,
         ResourceType::Cluster,
-        "httproute/shop/cart/"
+        "httproute/shop/reader/"
     ));
+    for kind in [ResourceType::Cluster, ResourceType::Endpoints] {
+        assert_eq!(before.of(kind).changes(with_reader.of(kind)).count(), 1);
+    }
     assert_eq!(
         with_reader.of(ResourceType::Listener),
         before.of(ResourceType::Listener)

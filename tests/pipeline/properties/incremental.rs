@@ -449,6 +449,7 @@ fn initial_objects() -> Vec<AnyObject> {
 fn check_each_change(changes: &[Change]) -> Result<(), TestCaseError> {
     let config = config();
     let mut resources: Resources = initial_objects().into_iter().collect();
+    resources.set_runtime_flags(std::sync::Arc::default());
     let mut cache = Cache::default();
     let mut before = pipeline::run_for_proxies(&resources, &config, &mut cache);
     for change in changes {

@@ -3,6 +3,7 @@
 pub mod clock;
 mod concerned;
 mod detect;
+mod drains;
 mod fields;
 
 use std::collections::BTreeMap;
@@ -69,7 +70,8 @@ impl ChangeLog {
 
     /// Records how the objects that were `loaded` at `now` differ from the `old` ones.
     pub fn record(&self, old: &Resources, loaded: &LoadedObjects, transition: Transition<'_>, now: Instant) {
-        let changes = detect(old, loaded, transition);
+        let mut changes = detect(old, loaded, transition);
+        changes.extend(drains::detect_drains(transition));
         let at = self.clock.read(now);
         let mut events = self.lock();
         for change in changes {

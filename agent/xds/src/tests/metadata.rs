@@ -182,5 +182,12 @@ fn rejection_during_the_drain_has_the_version_of_the_published_resource() {
     let (name, rejected) = proxy.stream.rejected(Route).next().unwrap();
     let published = snapshot(false, 2).table.of(Route).get("r").unwrap().version;
     assert_ne!(rejected.version, published);
-    assert_eq!(proxy.stream.published_version(Route, name, rejected.version), published);
+    assert_eq!(
+        proxy
+            .stream
+            .published_resource(Route, name, rejected.version)
+            .unwrap()
+            .version,
+        published
+    );
 }

@@ -171,7 +171,8 @@ impl ClusterStats {
 
     /// Whether requests may hang or queue, so that a second reading is worth its time.
     pub fn may_be_stuck(&self) -> bool {
-        self.pending > 0 || self.active.min(self.waiting_at_most()) >= MIN_WAITING
+        let is_silent = self.active > 0 && self.sent_bytes > 0 && self.received_bytes == 0;
+        is_silent || self.pending > 0 || self.active.min(self.waiting_at_most()) >= MIN_WAITING
     }
 
     const fn answered(&self) -> u64 {

@@ -68,3 +68,21 @@ pub enum EventDetail {
         reason: String,
     },
 }
+
+/// A drain is stored as the restart of no proxy in particular, since a new variant would break programs that match on these.
+/// Like a restart, it is an effect and no edit.
+#[doc(hidden)]
+impl EventDetail {
+    /// The proxies of the Gateway began to drain the connections of these `listeners`.
+    pub const fn drain(listeners: String) -> Self {
+        Self::ProxyRestarted {
+            proxy: String::new(),
+            reason: listeners,
+        }
+    }
+
+    /// Whether it is a [`Self::drain`].
+    pub const fn is_drain(&self) -> bool {
+        matches!(self, Self::ProxyRestarted { proxy, reason: _ } if proxy.is_empty())
+    }
+}

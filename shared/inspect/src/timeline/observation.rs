@@ -352,7 +352,7 @@ impl Observer<'_, '_> {
         let earlier = self.changed.saturating_sub(BEFORE_SECONDS)..self.changed;
         let mut unstable: BTreeSet<&ReportedObject> = BTreeSet::new();
         for event in events {
-            if !matches!(event.detail, EventDetail::ProxyRestarted { .. }) {
+            if !matches!(event.detail, EventDetail::ProxyRestarted { .. }) || event.detail.is_drain() {
                 continue;
             }
             let second = event.at / 1000;

@@ -196,7 +196,7 @@ impl<'a> ExplainContext<'a> {
     }
 
     /// Whether a report may name `object`. It may name none of an unknown kind.
-    pub(crate) fn may_name_object(&self, object: &ReportedObject) -> bool {
+    pub fn may_name_object(&self, object: &ReportedObject) -> bool {
         ObjectKind::named(&object.kind).is_some_and(|kind| self.may_name(kind, &object.object_key()))
     }
 

@@ -57,6 +57,13 @@ pub fn describe(context: &ExplainContext<'_>, event: &HistoryEvent) -> String {
         EventDetail::Changed { fields: _, manager } => format!("{object} was changed{}", by(manager)),
         EventDetail::Deleted => format!("{object} was deleted"),
         EventDetail::Endpoints { added, removed } => format!("{object} {}", endpoint_changes(*added, *removed)),
+        EventDetail::ProxyRestarted {
+            proxy: _,
+            reason: listeners,
+        } if event.detail.is_drain() => {
+            let listeners = if is_visible { listeners } else { "a listener" };
+            format!("{object} began to drain {listeners}, which closes open connections")
+        }
         EventDetail::ProxyRestarted { proxy, reason } if is_visible => {
             format!("proxy {proxy} of {object} restarted ({reason})")
         }

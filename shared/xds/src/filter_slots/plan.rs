@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use memchr::memmem;
+use rustc_hash::FxHashSet;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64, xxh3_64_with_seed};
 
 use super::kinds::{self, config_of, message_name, packed_config, place_and_reach, recomputes_route};
@@ -87,6 +88,8 @@ pub(super) fn layout(manager: &ManagerFilters, route_config: &[u8]) -> ManagerLa
         routes = filtered_routes(route_config);
     }
 
+    let configured: FxHashSet<&str> = routes.iter().flat_map(FilteredRoute::filter_names).collect();
+
     let mut plan = SlotPlan::default();
     let mut blocks: Vec<(Range<usize>, HttpFilter)> = Vec::new();
     let mut members = Vec::new();
@@ -109,7 +112,8 @@ pub(super) fn layout(manager: &ManagerFilters, route_config: &[u8]) -> ManagerLa
                 add_block(&mut plan, std::mem::take(&mut members), first_slot, room),
                 filter.clone(),
             ));
-        } else {
+        } else if !filter.disabled || configured.contains(filter.name.as_str()) {
+            // The list can have empty filters for Lua, which take no room.
             members.push((filter, Placement::of(filter, manager, &routes, may_be_recomputed)));
         }
         may_be_recomputed |= recomputes_route;

@@ -32,6 +32,10 @@ pub(super) struct FilteredRoute<'r> {
 }
 
 impl<'r> FilteredRoute<'r> {
+    pub(super) fn filter_names(&self) -> impl Iterator<Item = &'r str> {
+        self.configs.iter().map(|(name, _)| *name)
+    }
+
     fn read(route: &'r [u8]) -> Option<Self> {
         let mut configs = Vec::new();
         for path in FILTER_CONFIGS {

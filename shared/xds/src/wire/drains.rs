@@ -1,8 +1,13 @@
 //! Finds the filter chains whose connections Envoy drains when it gets another version of a fleet's listeners.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use gateway_ir::xds::Xds;
 
 use super::shapes::{FieldContent, LISTENER, content_at, shaped_fields, text};
+use crate::listener::sockets::listeners_by_port;
+use crate::options::XdsBuildOptions;
 use crate::table::{ResourceType, XdsResources};
 
 /// The field numbers of `Listener.listener_filters` and `FilterChain.name`.
@@ -10,10 +15,40 @@ const LISTENER_FILTERS: u32 = 9;
 const CHAIN_NAME: u32 = 7;
 
 impl XdsResources {
-    /// The names of the filter chains that drain when a proxy with these resources gets the `newer` ones. A chain is named
-    /// like its route configuration, or after its TCP or TLS route.
+    /// The IR routes whose connections drain when a proxy with these resources of `ir` gets the `newer` ones, by IR listener.
     #[doc(hidden)]
-    pub fn drained_by(&self, newer: &Self) -> BTreeSet<String> {
+    pub fn drained_by<'i>(
+        &self,
+        newer: &Self,
+        ir: &'i Xds,
+        options: &XdsBuildOptions,
+    ) -> BTreeMap<&'i str, Vec<Arc<str>>> {
+        let chains = self.drained_chains(newer);
+        let mut drained = BTreeMap::new();
+        if chains.is_empty() {
+            return drained;
+        }
+        for port in listeners_by_port(ir).values() {
+            for listener in &port.http {
+                if chains.contains(&port.route_config(listener, options)) {
+                    let names = listener.routes.iter().map(|route| Arc::clone(&route.name));
+                    drained.insert(listener.core.name.as_str(), names.collect());
+                }
+            }
+            for listener in &port.tcp {
+                let routes = listener.routes.iter().filter(|route| chains.contains(&route.name));
+                let destinations = routes.filter_map(|route| route.destination.as_ref());
+                drained.insert(
+                    &listener.core.name,
+                    destinations.map(|destination| Arc::clone(&destination.name)).collect(),
+                );
+            }
+        }
+        drained
+    }
+
+    /// A chain is named like its route configuration, or after its TCP or TLS route.
+    fn drained_chains(&self, newer: &Self) -> BTreeSet<String> {
         let mut drained = BTreeSet::new();
         for old in self.of(ResourceType::Listener).iter() {
             let new = newer.of(ResourceType::Listener).get(&old.name);

@@ -4,9 +4,11 @@
 
 use gateway_api::duration::Duration;
 use gateway_evidence::admin::load::{ClusterLoad, LastingLoad, MIN_WAITING};
+use gateway_evidence::cause::Cause;
 use gateway_evidence::history::HISTORY_SECONDS;
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
+use gateway_findings::report::Severity;
 use gateway_findings::report::{Finding, ReportedObject};
 use gateway_findings::words::{age, list};
 use gateway_ir::route::http::HttpRoute;
@@ -51,7 +53,7 @@ pub(super) fn findings<'u, 'f>(
         let past = user.past();
         let open = OpenRequests::new(lasting, load.has_responded, &past, usual_wait(&past));
         let found = match &user.rule {
-            Some(rule) => finding(user, rule, load, open),
+            Some(rule) => silent_key_server(user, rule, lasting).or_else(|| finding(user, rule, load, open)),
             None => silent_connections(user, lasting),
         };
         findings.extend(found.map(|found| (user, found)));
@@ -155,6 +157,20 @@ fn finding(
         finding = finding.fix(timeout_advice(rule));
     }
     Some((finding, backend))
+}
+
+/// The finding for a key server that has never responded. Envoy asks it in the background, so this needs no request.
+fn silent_key_server(user: &ClusterUser<'_>, rule: &ServedRule<'_>, lasting: LastingLoad) -> Option<BackendFinding> {
+    let service = user
+        .service
+        .as_ref()
+        .filter(|service| service.cause == Some(Cause::Jwks) && lasting.is_silent)?;
+    let mut finding = service.unavailable(rule, false).fact(
+        "server",
+        "it accepts the request and hasn't responded, so requests with a token wait",
+    );
+    finding.severity = Severity::Warning;
+    Some((finding, only_backend(&user.backends())))
 }
 
 /// The request timeout of `route` in milliseconds; `None` if it is off.

@@ -27,7 +27,7 @@ pub(super) struct ClusterUser<'f> {
     pub(super) route: &'f RouteFragment,
     /// `None` for a TCP, TLS or UDP Route.
     pub(super) rule: Option<ServedRule<'f>>,
-    /// The authorizer or processor that the cluster is for; `None` if it has the rule's backends.
+    /// The authorizer, processor or key server that the cluster is for; `None` if it has the rule's backends.
     pub(super) service: Option<RuleDependency<'f>>,
     /// The rule's backends in the cluster.
     pub(super) settings: Vec<&'f DestinationSetting>,
@@ -74,11 +74,11 @@ pub(super) fn of_cluster<'f>(
     users
 }
 
-/// The authorizer or processor of `rule` that is in `cluster`, if requests can't go on without it.
+/// The authorizer, processor or key server of `rule` that is in `cluster`, if requests can't go on without it.
 fn awaited_service<'f>(rule: &ServedRule<'f>, cluster: &str) -> Option<RuleDependency<'f>> {
-    services::for_route(rule.ir)
-        .into_iter()
-        .find(|service| service.cluster == cluster && matches!(service.cause, Some(Cause::ExtAuth | Cause::ExtProc)))
+    services::for_route(rule.ir).into_iter().find(|service| {
+        service.cluster == cluster && matches!(service.cause, Some(Cause::ExtAuth | Cause::ExtProc | Cause::Jwks))
+    })
 }
 
 /// Whether `cluster` has backends of `rule`. No client waits for a mirror.

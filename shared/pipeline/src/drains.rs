@@ -1,0 +1,78 @@
+//! The connections that a change closes, by Gateway.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_xds::table::XdsResources;
+use gateway_xds::{WireCache, XdsBuildOptions};
+
+use super::PipelineOutput;
+
+/// The connections of one Gateway that Envoy drains.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GatewayDrain {
+    /// The Gateway.
+    pub gateway: ObjectKey,
+    /// The names of its listeners that have such connections.
+    pub listeners: BTreeSet<String>,
+    /// The names of the IR routes that they are for.
+    pub routes: Vec<Arc<str>>,
+}
+
+/// What would drain if the fleet `ir_key` went from `before` to `after`, which are outputs of [`super::run`].
+pub fn predicted(before: &PipelineOutput, after: &PipelineOutput, ir_key: &str) -> Vec<GatewayDrain> {
+    let is_changed = match (before.snapshots.get(ir_key), after.snapshots.get(ir_key)) {
+        (Some(old), Some(new)) => !old.table.has_versions_of(&new.table) && new.open.is_empty() == old.open.is_empty(),
+        _ => false,
+    };
+    let mut cache = WireCache::default();
+    if is_changed
+        && !after.translation.keeps_current_config(ir_key)
+        && let Some(old) = before.wire(ir_key, &before.service_backends(), &mut cache)
+        && let Some(new) = after.wire(ir_key, &after.service_backends(), &mut cache)
+    {
+        return drains(before, ir_key, &old.resources, &new.resources);
+    }
+    Vec::new()
+}
+
+/// What drains in the fleet `ir_key` between two outputs of [`super::run_for_proxies`].
+pub fn published(before: &PipelineOutput, after: &PipelineOutput, ir_key: &str) -> Vec<GatewayDrain> {
+    match (before.snapshots.get(ir_key), after.snapshots.get(ir_key)) {
+        (Some(old), Some(new)) if !after.translation.keeps_current_config(ir_key) => {
+            drains(before, ir_key, &old.wire, &new.wire)
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn drains(before: &PipelineOutput, ir_key: &str, old: &XdsResources, new: &XdsResources) -> Vec<GatewayDrain> {
+    let (Some(ir), Some(fleet)) = (
+        before.translation.xds.get(ir_key),
+        before.translation.fleets.get(ir_key),
+    ) else {
+        return Vec::new();
+    };
+    let drained = old.drained_by(new, ir, &XdsBuildOptions::from(&before.config));
+    let mut drains = Vec::new();
+    for context in &fleet.gateways {
+        let mut drain = GatewayDrain {
+            gateway: context.gateway.key(),
+            listeners: BTreeSet::new(),
+            routes: Vec::new(),
+        };
+        for (ir_name, routes) in &drained {
+            if let Some(listener) = context.listener(ir_name)
+                && !routes.is_empty()
+            {
+                drain.listeners.insert(listener.listener.name.to_string());
+                drain.routes.extend_from_slice(routes);
+            }
+        }
+        if !drain.routes.is_empty() {
+            drains.push(drain);
+        }
+    }
+    drains
+}
