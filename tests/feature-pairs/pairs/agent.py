@@ -5,7 +5,7 @@ import contextlib
 import json
 import signal
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from pathlib import Path
 
 from pairs.cases import Profile
@@ -61,7 +61,7 @@ class Api:
         return [int(part) for part in proxies[0]["envoy"].split(".")[:2]]
 
 
-def _configuration(folder: Path, profile: Profile) -> Json:
+def _configuration(folder: Path, profile: Profile, runtime_flags: Mapping[str, bool]) -> Json:
     resource = {"type": "File", "file": {"paths": [str(folder / "objects")]}}
     return {
         "apiVersion": "gateway.envoyproxy.io/v1alpha1",
@@ -72,7 +72,10 @@ def _configuration(folder: Path, profile: Profile) -> Json:
             "custom": {"resource": resource, "infrastructure": {"type": "Host", "host": {}}},
         },
         "extensionApis": {"enableBackend": True, "enableLua": True, "enableExtensionBackends": True},
-        "runtimeFlags": {"enabled": ["UnknownFieldWarnings"]},
+        "runtimeFlags": {
+            "enabled": ["UnknownFieldWarnings", *(name for name, enabled in runtime_flags.items() if enabled)],
+            "disabled": [name for name, enabled in runtime_flags.items() if not enabled],
+        },
         "proxyProfile": profile.value,
     }
 
@@ -96,8 +99,16 @@ async def _connect(folder: Path, process: asyncio.subprocess.Process) -> Stream:
 class Agent:
     """Serves the manifests in `folder`/objects. It can start again with the same state directory."""
 
-    def __init__(self, envoy: Path, folder: Path, profile: Profile, flags: list[str]) -> None:
-        (folder / "envoy-gateway.yaml").write_text(json.dumps(_configuration(folder, profile), indent=2))
+    def __init__(
+        self,
+        envoy: Path,
+        folder: Path,
+        profile: Profile,
+        flags: list[str],
+        runtime_flags: Mapping[str, bool] | None = None,
+    ) -> None:
+        configuration = _configuration(folder, profile, runtime_flags or {})
+        (folder / "envoy-gateway.yaml").write_text(json.dumps(configuration, indent=2))
         self._folder = folder
         self._flags = [f"--config={folder}/envoy-gateway.yaml", f"--state-dir={folder}/state", *flags]
         self._flags += [f"--envoy-binary={envoy}", "--admin-address=127.0.0.1:0", "--metrics-address=127.0.0.1:0"]
@@ -122,9 +133,12 @@ class Agent:
 
 
 @contextlib.asynccontextmanager
-async def running(binary: Path, envoy: Path, folder: Path, profile: Profile) -> AsyncIterator[Api]:
+async def running(
+    binary: Path, envoy: Path, folder: Path, profile: Profile, runtime_flags: Mapping[str, bool] | None = None
+) -> AsyncIterator[Api]:
     """Runs an agent whose Envoy does not drain."""
-    agent = Agent(envoy, folder, profile, ["--wasm-address=127.0.0.1:0", "--drain-timeout=0", "--orphan-grace=1"])
+    flags = ["--wasm-address=127.0.0.1:0", "--drain-timeout=0", "--orphan-grace=1"]
+    agent = Agent(envoy, folder, profile, flags, runtime_flags)
     try:
         yield await agent.start(binary)
     finally:

@@ -53,14 +53,23 @@ async def exchange(stream: Stream, request: Message) -> Message:
     return reply
 
 
+async def read_request(stream: Stream) -> Message:
+    """The next request, with its body."""
+    method, path, _ = (await stream.line()).split()
+    request = Message([(":method", method), (":path", path), *await _read_headers(stream)])
+    request.headers.append((":authority", request.get("host")))
+    await _read_body(stream, request)
+    return request
+
+
+def write_response(stream: Stream, reply: Message) -> None:
+    """Sends a response, and adds its length if that is missing."""
+    if reply.get(":status") != "101" and not reply.get("content-length"):
+        reply.headers.append(("content-length", str(len(reply.body))))
+    stream.write(_encode(f"HTTP/1.1 {reply.get(':status')} Status", reply))
+
+
 async def serve(stream: Stream, handler: Handler) -> None:
     """Responds to requests until the connection closes."""
     while True:
-        method, path, _ = (await stream.line()).split()
-        request = Message([(":method", method), (":path", path), *await _read_headers(stream)])
-        request.headers.append((":authority", request.get("host")))
-        await _read_body(stream, request)
-        reply = await handler(request)
-        if reply.get(":status") != "101" and not reply.get("content-length"):
-            reply.headers.append(("content-length", str(len(reply.body))))
-        stream.write(_encode(f"HTTP/1.1 {reply.get(':status')} Status", reply))
+        write_response(stream, await handler(await read_request(stream)))

@@ -103,16 +103,42 @@ class Client:
         try:
             number = self._peer.h2.get_next_available_stream_id()
             self._peer.send(number, request)
-            while number not in self._complete:
-                async with self._reading:
-                    for event in [] if number in self._complete else await self._peer.receive():
-                        if isinstance(event, events.StreamEnded | events.StreamReset):
-                            self._complete.setdefault(event.stream_id, isinstance(event, events.StreamEnded))
+            await self._read_until(lambda: number in self._complete)
         except ProtocolError as error:
             raise EOFError(f"HTTP/2: {error!r}") from error
         if not self._complete[number]:
             raise EOFError("the stream was reset")
         return self._peer.messages.pop(number)
+
+    def open_stream(self, request: Message) -> int:
+        """Starts a bidirectional gRPC stream, and returns its number."""
+        number = self._peer.h2.get_next_available_stream_id()
+        self._peer.h2.send_headers(number, encoded(request.headers))
+        return number
+
+    async def exchange_message(self, number: int, message: bytes) -> bytes:
+        """Sends a gRPC message on an open stream, and reads the next one."""
+
+        def received() -> list[bytes]:
+            return protobuf.unframe(self._peer.messages.get(number, Message()).body)[0]
+
+        try:
+            self._peer.h2.send_data(number, protobuf.frame(message))
+            await self._read_until(lambda: number in self._complete or bool(received()))
+        except ProtocolError as error:
+            raise EOFError(f"HTTP/2: {error!r}") from error
+        if number in self._complete:
+            raise EOFError(f"the stream ended: {self._peer.messages.get(number)}")
+        first, reply = received()[0], self._peer.messages[number]
+        reply.body = reply.body.removeprefix(protobuf.frame(first))
+        return first
+
+    async def _read_until(self, done: Callable[[], bool]) -> None:
+        while not done():
+            async with self._reading:
+                for event in [] if done() else await self._peer.receive():
+                    if isinstance(event, events.StreamEnded | events.StreamReset):
+                        self._complete.setdefault(event.stream_id, isinstance(event, events.StreamEnded))
 
 
 async def serve(stream: Stream, handler: Handler, streaming: Mapping[str, Callable[[bytes], bytes]]) -> None:
