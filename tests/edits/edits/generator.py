@@ -5,9 +5,9 @@ import enum
 import random
 from dataclasses import replace
 
-from edits import model, mutations, objects, samples
+from edits import model, mutations, objects, routine, samples
 from edits.edit import Edit, Place, Probe, Version
-from edits.model import Auth, Site, Traffic
+from edits.model import Auth, Rule, Site, Traffic
 from edits.mutations import Mutation
 from pairs.data import substitute
 
@@ -24,9 +24,13 @@ class Kind(enum.Enum):
     THIRD = "three versions"
     UNDO = "partial undo"
     TCP = "TCP"
+    ROUTINE = "routine edit"
 
 
-KINDS = [*Kind, Kind.SAMPLES, Kind.SINGLE, Kind.SEVERAL, Kind.SAMPLES]
+KINDS = [
+    *(Kind.SAMPLES, Kind.SINGLE, Kind.SEVERAL, Kind.THIRD, Kind.UNDO),
+    *(Kind.TCP, Kind.SAMPLES, Kind.ROUTINE, Kind.SEVERAL, Kind.SAMPLES),
+]
 
 
 def kind_of(number: int) -> Kind:
@@ -58,9 +62,13 @@ def _partial_undo(chance: random.Random, site: Site, place: Place) -> History:
     return [(second, f"{title} + a policy with {feature.name}"), (third, "the policy undone")]
 
 
-def _history(chance: random.Random, kind: Kind, place: Place) -> History:
+def _history(chance: random.Random, number: int, place: Place) -> History:
+    kind = kind_of(number)
     site = model.new_site(chance, tcp=kind is Kind.TCP)
     history = [(site, "generated Routes")]
+    if kind is Kind.ROUTINE:
+        title, change = routine.EDITS[number // len(KINDS) % len(routine.EDITS)]
+        return [*history, (change(chance, site), title)]
     if kind is Kind.UNDO:
         return history + _partial_undo(chance, site, place)
     choices = mutations.OF_TCP if site.tcp else mutations.ALL
@@ -70,8 +78,13 @@ def _history(chance: random.Random, kind: Kind, place: Place) -> History:
     return history
 
 
+def _credentials(rules: list[Rule]) -> list[dict[str, str]]:
+    rotations = sorted({rule.security.rotated for rule in rules if rule.security})
+    return [objects.ROTATED_CREDENTIALS if rotated else objects.CREDENTIALS for rotated in rotations]
+
+
 def _probes(chance: random.Random, sites: list[Site], place: Place) -> list[Probe]:
-    """One for each path that a version has, and one with credentials if a version protects the path."""
+    """One for each path that a version has, and one with the credentials of each version that protects the path."""
     if sites[0].tcp:
         return [Probe({"path": "/", "version": "1.1"}, {})]
     probes = []
@@ -79,19 +92,28 @@ def _probes(chance: random.Random, sites: list[Site], place: Place) -> list[Prob
         rules = [rule for site in sites if (rule := site.rule_for(path))]
         retried = any(rule.traffic and rule.traffic.feature is Traffic.RETRY for rule in rules)
         reply = {"status": objects.RETRIED_STATUS, "times": 1} if retried else {}
-        for headers in [{}, objects.CREDENTIALS] if any(rule.security for rule in rules) else [{}]:
+        for headers in [{}, *_credentials(rules)]:
             request = {"path": path, "version": chance.choice(["1.1", "2"]), "tls": sites[0].tls, "headers": headers}
             probes.append(Probe(substitute(request, place.variables), reply))
+    if any(site.grpc_route for site in sites):
+        call = {"method": "POST", "path": f"/{objects.GRPC_SERVICE}/Say", "version": "2", "grpc": True}
+        probes.append(Probe(call | {"tls": sites[0].tls}, {}))
     return probes
 
 
-def _generated(chance: random.Random, kind: Kind, place: Place) -> tuple[list[Version], list[Probe]]:
-    history = _history(chance, kind, place)
+def _spread(site: Site, probe: Probe) -> int:
+    if site.grpc_route and probe.request.get("grpc"):
+        return 1
+    rule = site.rule_for(probe.request["path"])
+    return len(rule.references) if rule else 1
+
+
+def _generated(chance: random.Random, number: int, place: Place) -> tuple[list[Version], list[Probe]]:
+    history = _history(chance, number, place)
     probes = _probes(chance, [site for site, _ in history], place)
     versions = []
     for site, title in history:
-        rules = [site.rule_for(probe.request["path"]) for probe in probes]
-        spread = [len(rule.references) if rule else 1 for rule in rules]
+        spread = [_spread(site, probe) for probe in probes]
         versions.append(Version(objects.listener(site, place), objects.of_site(site, place), spread, title=title))
     return versions, probes
 
@@ -99,7 +121,7 @@ def _generated(chance: random.Random, kind: Kind, place: Place) -> tuple[list[Ve
 def generate(seed: int, number: int, place: Place) -> Edit:
     """An edit of two versions pauses in one step, while its neighbors change."""
     chance, kind = random.Random(f"{seed} {number}"), kind_of(number)
-    versions, probes = samples.generate(chance, place) if kind is Kind.SAMPLES else _generated(chance, kind, place)
+    versions, probes = samples.generate(chance, place) if kind is Kind.SAMPLES else _generated(chance, number, place)
     versions.append(replace(versions[0], title="back"))
     if len(versions) == 3:
         pause = chance.randrange(3)

@@ -51,11 +51,15 @@ class Reference:
 
 @dataclass
 class Policy:
-    """A policy on one rule. `service` is the mock that it calls, if it calls one."""
+    """A policy on one rule. `service` is the mock that it calls, if it calls one.
+
+    With `rotated`, it requires the second password, API key or JWT audience.
+    """
 
     name: str
     feature: Auth | Traffic
     service: str
+    rotated: bool = False
 
 
 @dataclass
@@ -88,6 +92,7 @@ class Site:
     tls: bool
     backends: list[Backend]
     routes: list[Route] = field(default_factory=list)
+    grpc_route: bool = False
 
     @property
     def rules(self) -> list[Rule]:

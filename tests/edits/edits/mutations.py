@@ -164,6 +164,15 @@ def change_authorizer(at: Target) -> None:
         policy.service = "judge" if policy.service == "helper" else "helper"
 
 
+def rotate_secret_or_audience(at: Target) -> None:
+    if policy := at.rule.security:
+        policy.rotated ^= True
+
+
+def toggle_grpc_route(at: Target) -> None:
+    at.site.grpc_route ^= True
+
+
 def toggle_traffic_policy(at: Target) -> None:
     at.rule.traffic = None if at.rule.traffic else model.new_policy(at.chance, at.chance.choice(list(Traffic)))
 
@@ -190,4 +199,5 @@ ALL: list[Mutation] = [
     *(insert_rule, remove_rule, swap_rules, move_rule, insert_route, remove_route, swap_routes),
     *(swap_backends_of_rules, toggle_credential, toggle_backend_credential, rotate_credential),
     *(toggle_security_policy, change_authentication, change_authorizer, swap_policies),
+    *(rotate_secret_or_audience, toggle_grpc_route),
 ]

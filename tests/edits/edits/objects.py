@@ -1,10 +1,15 @@
 """Turns a generated site into objects."""
 
+import base64
+import copy
+import hashlib
+
 from edits.edit import GATEWAY, HOST, Place
 from edits.model import Auth, Backend, Policy, Reference, Route, Rule, Site, Traffic
 from pairs import features
 from pairs.data import Json, substitute
 from pairs.manifests import ENVOY_GATEWAY, GATEWAY_API, complete, extension_ref
+from pairs.mocks import credentials
 
 RETRIED_STATUS = 507
 # The headers that satisfy each kind of `Auth`, with either authorizer.
@@ -15,10 +20,18 @@ CREDENTIALS = {
     "x-key": "secret-key",
     "authorization": "Basic YW5uOnBhc3N3b3Jk",
 }
+# The password, API key and audience of a rotated policy.
+ROTATED = "rotated"
+ROTATED_CREDENTIALS = CREDENTIALS | {
+    "x-token": f"Token {credentials.token(aud=ROTATED, scope='read', groups=['staff'])}",
+    "x-key": ROTATED,
+    "authorization": f"Basic {base64.b64encode(f'ann:{ROTATED}'.encode()).decode()}",
+}
+GRPC_SERVICE = "pairs.Echo"
 
 
 def _sample(name: str, kind: str) -> Json:
-    return dict(features.load()[name].sample[kind])
+    return copy.deepcopy(dict(features.load()[name].sample[kind]))
 
 
 def _port(server: str) -> str:
@@ -53,6 +66,10 @@ def _policy_spec(policy: Policy) -> Json:
             return {"healthCheck": {"panicThreshold": 0, "active": active}}
         case Traffic.PROXY_PROTOCOL:
             return _sample("backend-proxy-protocol", "BackendTrafficPolicy")
+
+
+def _htpasswd(password: str) -> str:
+    return "ann:{SHA}" + base64.b64encode(hashlib.sha1(password.encode()).digest()).decode()
 
 
 class _Objects:
@@ -113,6 +130,24 @@ class _Objects:
             filters.append(self.credential(rule.references[0].backend))
         return {**result, "matches": [{"path": {"type": "PathPrefix", "value": rule.path}}], "filters": filters}
 
+    def security(self, policy: Policy) -> Json:
+        """Each policy has its own Secret, so that a rotation affects no other edit."""
+        spec = _policy_spec(policy)
+        match policy.feature:
+            case Auth.BASIC:
+                users = {".htpasswd": _htpasswd(ROTATED if policy.rotated else "password")}
+                spec["basicAuth"]["users"]["name"] = self.add("Secret", policy.name, stringData=users)
+            case Auth.API_KEY:
+                keys = {"ann": ROTATED if policy.rotated else CREDENTIALS["x-key"]}
+                spec["apiKeyAuth"]["credentialRefs"][0]["name"] = self.add("Secret", policy.name, stringData=keys)
+            case Auth.JWT | Auth.REMOTE_JWT:
+                spec["jwt"]["providers"][0]["audiences"] = [ROTATED if policy.rotated else "shop"]
+        return spec
+
+    def grpc_route(self) -> None:
+        rule = {"matches": [{"method": {"service": GRPC_SERVICE}}], "backendRefs": [self.address("grpc", "main")]}
+        self.add("GRPCRoute", "grpc", spec={"parentRefs": [{"name": GATEWAY, "sectionName": "$ID"}], "rules": [rule]})
+
     def route(self, route: Route) -> None:
         kind = "TCPRoute" if self.tcp else "HTTPRoute"
         spec = {"parentRefs": [{"name": GATEWAY, "sectionName": "$ID"}], "rules": list(map(self.rule, route.rules))}
@@ -120,7 +155,7 @@ class _Objects:
         for rule in route.rules:
             targets = {"targetRefs": [{"group": GATEWAY_API, "kind": kind, "name": name, "sectionName": rule.name}]}
             if rule.security and not self.tcp:
-                self.add("SecurityPolicy", rule.security.name, spec=_policy_spec(rule.security) | targets)
+                self.add("SecurityPolicy", rule.security.name, spec=self.security(rule.security) | targets)
             if rule.traffic:
                 self.add("BackendTrafficPolicy", rule.traffic.name, spec=_policy_spec(rule.traffic) | targets)
 
@@ -131,6 +166,8 @@ def of_site(site: Site, place: Place) -> list[Json]:
     for route in site.routes:
         if route.rules:
             objects.route(route)
+    if site.grpc_route:
+        objects.grpc_route()
     variables = {**place.variables, "ID": place.name}
     return [complete(substitute(short, variables)) for _, short in sorted(objects.by_name.items())]
 
