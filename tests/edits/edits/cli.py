@@ -8,19 +8,21 @@ from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
-from edits import generator, rounds
+from edits import drains, generator, rounds
 from edits.rounds import Plan, Result
 from pairs.cases import Profile
 
 # A Gateway has at most 64 listeners, and one is the marker.
 MOST_PER_ROUND = 63
 RESTART_EVERY = 3
+WITHOUT_SLOTS_EVERY = 5
 AGENT = "gateway-agent"
 
 
 def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
-        prog="make edits", description="Checks that each request is handled wholly by one version of the configuration."
+        prog="make edits",
+        description="Checks that one version handles each request, and that an edit of a Route drains no listener.",
     )
     add = parser.add_argument
     add("--binaries", type=Path, required=True, metavar="DIR", help="the directory of gateway-agent")
@@ -33,6 +35,7 @@ def _arguments() -> argparse.Namespace:
     add("--upgrade-from", type=Path, metavar="DIR", help="start each round with the agent in DIR, and upgrade it")
     add("--upgrade-late", action="store_true", help="let the older agent send a part of the change before the upgrade")
     add("--no-op", action="store_true", help="change nothing, to show that the test has no false alarms")
+    add("--slots", choices=["on", "off"], help="FilterSlots in all rounds (default: off in every fifth round)")
     add("--drain", type=int, default=12, metavar="SECONDS", help="Envoy's drain time")
     add("--rate", type=int, default=200, help="the requests per second of a round during a change")
     add("--jobs", type=int, default=2, help="the number of rounds that run at once")
@@ -48,6 +51,10 @@ def _arguments() -> argparse.Namespace:
     return arguments
 
 
+def _has_slots(choice: str | None, index: int) -> bool:
+    return choice == "on" if choice else index % WITHOUT_SLOTS_EVERY != WITHOUT_SLOTS_EVERY - 1
+
+
 def _plans(arguments: argparse.Namespace) -> list[Plan]:
     size, profiles = arguments.per_round, list(Profile)
     of_rounds = [index * size + offset for index in arguments.round or [] for offset in range(size)]
@@ -61,6 +68,7 @@ def _plans(arguments: argparse.Namespace) -> list[Plan]:
             seed=arguments.seed,
             numbers=own,
             profile=profiles[index % len(profiles)],
+            slots=_has_slots(arguments.slots, index),
             envoy=arguments.envoy[index // len(profiles) % len(arguments.envoy)].resolve(),
             agent=arguments.upgrade_from.resolve() / AGENT if arguments.upgrade_from else agent,
             next_agent=agent if arguments.upgrade_from or index % RESTART_EVERY == RESTART_EVERY - 1 else None,
@@ -78,6 +86,7 @@ def _command(arguments: argparse.Namespace, selection: str) -> str:
     flags = f"--seed {arguments.seed} --per-round {arguments.per_round} --drain {arguments.drain} {selection}"
     flags += f" --upgrade-from {arguments.upgrade_from}" if arguments.upgrade_from else ""
     flags += " --upgrade-late" if arguments.upgrade_late else ""
+    flags += f" --slots {arguments.slots}" if arguments.slots else ""
     flags += " --no-op" if arguments.no_op else ""
     return f'make edits BINARIES={arguments.binaries} EDITS="{flags}"'
 
@@ -86,6 +95,7 @@ def _report_round(arguments: argparse.Namespace, plan: Plan, result: Result) -> 
     restart = ", agent upgraded" if arguments.upgrade_from else ", agent restarted"
     print(
         f"round {plan.index}: {len(plan.numbers)} edits, Envoy {result.envoy}, {plan.profile.value}, "
+        f"slots {'on' if plan.slots else 'off'}, "
         f"{result.shared_clusters} shared clusters{restart if plan.next_agent else ''}, "
         f"steps of {', '.join(f'{seconds:.1f}' for seconds in result.step_seconds)} s"
     )
@@ -94,6 +104,7 @@ def _report_round(arguments: argparse.Namespace, plan: Plan, result: Result) -> 
     for number, verdict in result.verdicts.items():
         lines = [f"third outcome: {each}" for each in verdict.third_outcomes]
         lines += [f"not judged: {each}" for each in verdict.not_judged]
+        lines += result.drains[number].failures if number in result.drains else []
         if lines:
             heading = f"error: edit {number} ({generator.kind_of(number).value}): {verdict.title}"
             print(heading, *lines, f"repeat: {_command(arguments, f'--only {number}')}", sep="\n  ")
@@ -112,6 +123,13 @@ def _report_totals(total: int, results: list[Result]) -> bool:
     return clean == total > 0
 
 
+def _report_drains(results: list[Result]) -> bool:
+    """Returns whether each neighbor's streams opened, and only an edit with a known limit disturbed them."""
+    verdicts = [verdict for result in results for verdict in result.drains.values()]
+    print(*drains.summary(verdicts), sep="\n")
+    return not any(each.failures for each in verdicts)
+
+
 def _prepare_worker() -> None:
     """A round has thousands of connections, and keeps each request until its end."""
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -128,5 +146,6 @@ def main() -> int:
             _report_round(arguments, plan, result)
             results.append(result)
     passed = _report_totals(sum(len(plan.numbers) for plan in plans), results)
+    passed &= _report_drains(results)
     print(f"{'passed' if passed else 'failed'} in {time.monotonic() - started:.0f} s")
     return 0 if passed else 1

@@ -40,6 +40,14 @@ class Version:
     errors: tuple[int, ...] = ()
     title: str = field(default="", compare=False)
 
+    def named(self, kind: str) -> dict[str, Json]:
+        """The objects of a kind, by name."""
+        return {item["metadata"]["name"]: item for item in self.objects if item["kind"] == kind}
+
+    def specs(self, kind: str) -> dict[str, Json]:
+        """The `spec` of each object of a kind, by name."""
+        return {name: item["spec"] for name, item in self.named(kind).items()}
+
 
 @dataclass(frozen=True)
 class Edit:

@@ -19,9 +19,9 @@ def _marker_route(marker: Place, step: int) -> Json:
     return manifests.complete({"kind": "HTTPRoute", "name": marker.name, "spec": spec})
 
 
-def text(edits: list[Edit], marker: Place, step: int) -> str:
+def text(edits: list[Edit], neighbors: list[Json], marker: Place, step: int) -> str:
     """All objects. The listener `marker` responds with the number of the step."""
-    objects = manifests.shared(marker.variables)
+    objects = manifests.shared(marker.variables) + neighbors
     for item in objects:
         if item["kind"] == "EnvoyProxy":
             del item["spec"]["mergeGateways"]

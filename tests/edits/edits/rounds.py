@@ -1,6 +1,7 @@
 """Runs many edits at once, on one agent and one Envoy."""
 
 import asyncio
+import contextlib
 import random
 import re
 import shutil
@@ -11,8 +12,10 @@ from collections.abc import Coroutine
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from edits import admin, files, generator, model, oracle
+from edits import admin, files, generator, limits, model, neighbor_backend, neighbor_route, oracle, slots
+from edits.drains import DrainVerdict
 from edits.edit import HOST, STEPS, Edit, Place
+from edits.neighbor import Neighbor
 from edits.oracle import Verdict
 from edits.traffic import Clients, Progress
 from pairs import agent
@@ -20,13 +23,15 @@ from pairs.agent import Agent, Api, LoadError
 from pairs.batch import free_ports
 from pairs.cases import Profile
 from pairs.client import Client
+from pairs.data import Json
 from pairs.mocks import credentials, services
 from pairs.mocks.servers import SERVICES, Servers
 
 BACKENDS = model.SERVERS + model.MIRRORS
 # The ports of a round, counted from the first port of the mocks.
 WASM_PORT = len(BACKENDS + SERVICES)
-MARKER_PORT = WASM_PORT + 1
+NEIGHBOR_PORT = WASM_PORT + 1
+MARKER_PORT = NEIGHBOR_PORT + 1
 FIRST_EDIT_PORT = MARKER_PORT + 1
 
 AUTHORIZER_SECONDS = 0.25
@@ -58,6 +63,7 @@ class Plan:
     seed: int
     numbers: list[int]
     profile: Profile
+    slots: bool
     envoy: Path
     agent: Path
     next_agent: Path | None
@@ -67,12 +73,18 @@ class Plan:
     no_op: bool
     keep: Path | None
 
+    @property
+    def upgrades(self) -> bool:
+        """Whether another binary takes over."""
+        return self.next_agent not in (None, self.agent)
+
 
 @dataclass
 class Result:
     """The verdicts by the number of the edit. After an `error`, no edit is judged."""
 
     verdicts: dict[int, Verdict] = field(default_factory=dict)
+    drains: dict[int, DrainVerdict] = field(default_factory=dict)
     envoy: str = "unknown"
     shared_clusters: int = 0
     step_seconds: list[float] = field(default_factory=list)
@@ -88,24 +100,35 @@ class _Round:
         self.marker = Place("marker", first_port + MARKER_PORT, {**values, **servers.variables})
         self.edits: dict[int, Edit] = {}
         self.clients: dict[int, list[Clients]] = {}
+        self.neighbors: dict[int, Neighbor] = {}
+        self.neighbor_objects: list[Json] = []
         for port, number in enumerate(plan.numbers, first_port + FIRST_EDIT_PORT):
-            edit = generator.generate(plan.seed, number, Place(f"e{number % 10000:04}", port, self.marker.variables))
-            self.edits[number] = Edit([edit.versions[1]] * STEPS, edit.probes) if plan.no_op else edit
-            client = Client(folder, HOST, port)
-            self.clients[number] = [Clients(probe, client, servers, self.progress) for probe in edit.probes]
+            place = Place(f"e{number % 10000:04}", port, self.marker.variables)
+            self._add_edit(number, place, servers, first_port + NEIGHBOR_PORT)
         self.all_clients = [each for own in self.clients.values() for each in own]
         flags = [f"--drain-timeout={plan.drain_seconds}", f"--wasm-address=127.0.0.1:{first_port + WASM_PORT}"]
-        self.agent = Agent(plan.envoy, folder, plan.profile, flags)
+        self.agent = Agent(plan.envoy, folder, plan.profile, flags, slots.runtime_flags(plan.envoy, plan.slots))
         chance = random.Random(f"{plan.seed} round {plan.index}")
         self.kill_step, self.kill_point = chance.randrange(1, STEPS), chance.choice(KILL_POINTS)
-        if plan.next_agent != plan.agent:
+        if plan.upgrades:
             # The changes that an older agent makes alone are not under test.
             self.kill_step = 1
+
+    def _add_edit(self, number: int, place: Place, servers: Servers, neighbor_port: int) -> None:
+        edit = generator.generate(self.plan.seed, number, place)
+        if self.plan.no_op:
+            edit = Edit([edit.versions[1]] * STEPS, edit.probes)
+        client = Client(self.folder, HOST, place.port)
+        self.edits[number] = edit
+        self.clients[number] = [Clients(probe, client, servers, self.progress) for probe in edit.probes]
+        if edit.versions[0].listener["protocol"] != "TCP":
+            self.neighbors[number] = Neighbor(client, edit.versions[0], self.progress)
+            self.neighbor_objects += neighbor_route.objects(edit, place, neighbor_port)
 
     async def run(self) -> Result:
         try:
             await asyncio.wait_for(self._start(), STEP_SECONDS)
-            await self._run_steps()
+            await self._run_steps_beside_neighbors()
             self._check_envoy()
         except (LoadError, EOFError, OSError, asyncio.TimeoutError) as error:
             self.result.error = f"step {len(self.progress.written) - 1} failed: {error!r}"
@@ -113,11 +136,19 @@ class _Round:
         finally:
             for clients in self.all_clients:
                 clients.close()
+            for neighbor in self.neighbors.values():
+                neighbor.close()
             await self.agent.stop()
+        self._judge()
+        return self.result
+
+    def _judge(self) -> None:
         for number, own in self.clients.items():
             verdict = self.result.verdicts[number] = oracle.judge(self.edits[number], [each.exchanges for each in own])
             verdict.requests["not judged, after the end of a drain or GOAWAY"] = sum(each.ended for each in own)
-        return self.result
+        for number, neighbor in self.neighbors.items():
+            limit = limits.of_edit(self.edits[number], self.plan.profile, self.plan.slots, self.plan.upgrades)
+            self.result.drains[number] = DrainVerdict(neighbor.experience, limit)
 
     async def _start(self) -> None:
         (self.folder / "objects").mkdir()
@@ -128,6 +159,12 @@ class _Round:
         self.result.shared_clusters = await admin.shared_clusters(self.folder)
         if self.plan.profile is Profile.LEAN and not self.result.shared_clusters:
             raise LoadError("the lean profile shares no cluster")
+
+    async def _run_steps_beside_neighbors(self) -> None:
+        await asyncio.gather(*(each.open() for each in self.neighbors.values()))
+        steps = asyncio.create_task(self._run_steps())
+        await asyncio.gather(*(each.hold(steps) for each in self.neighbors.values()))
+        await steps
 
     async def _run_steps(self) -> None:
         await self._sample(0)
@@ -161,7 +198,7 @@ class _Round:
 
     def _write(self, step: int) -> None:
         record = self.folder / f"step-{step}.yaml"
-        record.write_text(files.text(list(self.edits.values()), self.marker, step))
+        record.write_text(files.text(list(self.edits.values()), self.neighbor_objects, self.marker, step))
         shutil.copy(record, self.folder / "next")
         self.progress.written.append(time.monotonic())
         (self.folder / "next").replace(self.folder / "objects/all.yaml")
@@ -216,7 +253,8 @@ async def _run(plan: Plan, folder: Path, first_port: int) -> Result:
     values = credentials.generate(folder) | services.variables()
     servers = Servers(folder, BACKENDS, AUTHORIZER_SECONDS)
     async with servers.running(folder, first_port):
-        return await _Round(plan, folder, first_port, servers, values).run()
+        with contextlib.closing(await neighbor_backend.start(first_port + NEIGHBOR_PORT)):
+            return await _Round(plan, folder, first_port, servers, values).run()
 
 
 def run(plan: Plan) -> Result:
