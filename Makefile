@@ -126,18 +126,24 @@ feature-pairs-all: .venv/feature-pairs ## Check that all pairs of features work 
 	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" \
 	  --proxy-profile $(or $(PROXY_PROFILE),Compatible) $(FEATURE_PAIRS)
 
-.PHONY: edits edits-sample bench-edits
-edits: .venv/feature-pairs ## Check that one version handles each request, in 1,000 edits under traffic ([EDITS="--seed 2 --upgrade-from DIR"] [BINARIES=DIR])
+.PHONY: edits edits-sample bench-edits bench-slots
+edits: .venv/feature-pairs ## Check that one version handles each request and that no neighbor is drained, in 1,000 edits under traffic ([EDITS="--seed 2 --upgrade-from DIR"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
 	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/feature-pairs $(PYTHON) tests/edits/run_edits.py \
 	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(EDITS)
 
-edits-sample: ## Run 60 of those edits, over both profiles and both Envoy versions
-	@$(MAKE) --no-print-directory edits EDITS="--count 60 --per-round 15 --jobs 4 --rate 80 $(EDITS)"
+edits-sample: ## Run 60 of those edits, over both profiles, Envoy versions and filter layouts, and a pair that once crashed Envoy
+	@$(MAKE) --no-print-directory edits EDITS="--count 60 --per-round 12 --jobs 5 --rate 64 $(EDITS)"
+	@$(MAKE) --no-print-directory edits EDITS="--only 9 30 --drain 1 --rate 300"
 
 bench-edits: .venv/feature-pairs $(if $(BINARIES),,build) ## Measure how long three kinds of edits take to be served, and the memory ([ROUTES=5000] [BINARIES=DIR])
 	@envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/feature-pairs hack/isolate.sh $(PYTHON) tests/edits/time_edits.py \
 	  --agent "$(or $(BINARIES),$(TARGET)/release)/gateway-agent" --envoy "$$envoy" $(ROUTES:%=--routes %)
+
+bench-slots: .venv/feature-pairs ## Count Envoy's instructions for a request without and with filter slots; needs Valgrind ([BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
+	@envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/feature-pairs hack/isolate.sh $(PYTHON) tests/edits/bench_slots.py \
+	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy"
 
 envoy-accepts: corpus ## Check that both Envoy versions accept the xDS of the golden cases and their mutations (PEER_SOURCE=DIR or CORPUS=DIR [ACCEPTS="--only tls --mutants 1000 --seed 2"])
 	@hack/tools.py get envoy >/dev/null && hack/tools.py get envoy-oldest >/dev/null && cargo build --quiet --locked --bin gateway-tools

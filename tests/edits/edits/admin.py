@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import json
 from pathlib import Path
 from urllib.parse import quote
 
@@ -32,3 +33,13 @@ async def shared_clusters(folder: Path) -> int:
     """The number of clusters that are named after a backend."""
     names = {line.partition("::")[0] for line in await _lines(folder, "/clusters")}
     return sum(name.startswith(("backend/", "service/")) for name in names)
+
+
+async def slots_by_port(folder: Path) -> dict[int, int]:
+    """The number of filters that each listener gets by ECDS."""
+    dump = json.loads("".join(await _lines(folder, "/config_dump?resource=dynamic_listeners")))
+    listeners = [each["active_state"]["listener"] for each in dump["configs"]]
+    return {
+        each["address"]["socket_address"]["port_value"]: json.dumps(each).count('"config_discovery":')
+        for each in listeners
+    }

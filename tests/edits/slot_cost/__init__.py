@@ -1,0 +1,1 @@
+"""Measures what filter slots cost Envoy for each request."""
