@@ -4,7 +4,6 @@ import argparse
 import asyncio
 import shutil
 import sys
-import tempfile
 from pathlib import Path
 
 from pairs.agent import LoadError
@@ -12,7 +11,7 @@ from slot_cost import callgrind
 from slot_cost.measurement import Cost, MeasurementError, measure
 from slot_cost.scenarios import SCENARIOS
 
-LAYOUT_SECONDS = 600
+TIMEOUT_SECONDS = 900
 
 
 def _arguments() -> argparse.Namespace:
@@ -30,23 +29,17 @@ def _arguments() -> argparse.Namespace:
     return arguments
 
 
-def _costs(arguments: argparse.Namespace, with_slots: bool) -> list[Cost]:
-    with tempfile.TemporaryDirectory(prefix="slots-") as folder:
-        work = measure(arguments.agent.resolve(), arguments.envoy.resolve(), Path(folder), with_slots)
-        return asyncio.run(asyncio.wait_for(work, LAYOUT_SECONDS))
-
-
-def _print_table(disabled: list[Cost], enabled: list[Cost]) -> None:
+def _print_table(rows: list[list[Cost]]) -> None:
     print("| Instructions for one request | Slots | Without slots | With slots | Difference | Change |")
     print("|---|--:|--:|--:|--:|--:|")
-    for scenario, old, new in zip(SCENARIOS, disabled, enabled, strict=True):
+    for scenario, (old, new) in zip(SCENARIOS, rows, strict=True):
         more = new.instructions - old.instructions
         counts = f"{old.instructions:,.0f} | {new.instructions:,.0f} | {more:+,.0f}"
         print(f"| {scenario.title} | {new.slots} | {counts} | {100 * more / old.instructions:+.2f} % |")
 
 
-def _check_layouts(disabled: list[Cost], enabled: list[Cost]) -> None:
-    if any(cost.slots for cost in disabled) or not all(cost.slots for cost in enabled):
+def _check_layouts(rows: list[list[Cost]]) -> None:
+    if any(old.slots or not new.slots for old, new in rows):
         raise MeasurementError("FilterSlots did not change the layout of every listener")
 
 
@@ -54,9 +47,10 @@ def main() -> int:
     """Returns the exit code."""
     arguments = _arguments()
     try:
-        disabled, enabled = _costs(arguments, with_slots=False), _costs(arguments, with_slots=True)
-        _print_table(disabled, enabled)
-        _check_layouts(disabled, enabled)
+        work = measure(arguments.agent.resolve(), arguments.envoy.resolve())
+        rows = asyncio.run(asyncio.wait_for(work, TIMEOUT_SECONDS))
+        _print_table(rows)
+        _check_layouts(rows)
     except (LoadError, MeasurementError) as error:
         print(f"error: {error}", file=sys.stderr)
         return 1

@@ -1,9 +1,11 @@
-"""Measures all scenarios with one layout, on one agent and one Envoy."""
+"""Measures all scenarios with both layouts. Each layout has one agent and one Envoy."""
 
 import asyncio
 import contextlib
 import json
+import tempfile
 import time
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -21,6 +23,7 @@ WARM_UP_REQUESTS = 50
 REQUESTS = 400
 LOGGED = "access_logs.open_telemetry_access_log.gateway_agent.logs_written"
 FLUSH_SECONDS = 30
+FIRST_PORT_WITHOUT_SLOTS, FIRST_PORT_WITH_SLOTS = 20100, 20200
 
 
 class MeasurementError(Exception):
@@ -35,6 +38,13 @@ class Cost:
     slots: int
 
 
+@dataclass(frozen=True)
+class _Proxy:
+    callgrind: Callgrind
+    ports: range
+    slots_by_port: dict[int, int]
+
+
 async def _serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     with contextlib.closing(Stream(reader, writer)) as stream, contextlib.suppress(EOFError, OSError):
         while True:
@@ -42,20 +52,30 @@ async def _serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> 
             http1.write_response(stream, response(200, body=b"pong"))
 
 
-async def _send(stream: Stream, count: int) -> None:
+async def _send(streams: list[Stream], count: int) -> None:
+    """The proxies get each request together, so that their timers fire equally often, also on a busy machine."""
     request = Message([(":method", "GET"), (":authority", scenarios.hostname(scenarios.MEASURED)), (":path", "/")])
     for _ in range(count):
-        if (status := (await http1.exchange(stream, request)).get(":status")) != "200":
-            raise MeasurementError(f"a request got the status {status}")
+        for reply in await asyncio.gather(*(http1.exchange(stream, request) for stream in streams)):
+            if (status := reply.get(":status")) != "200":
+                raise MeasurementError(f"a request got the status {status}")
 
 
-async def _instructions(callgrind: Callgrind, port: int) -> float:
-    """The warm-up opens the connections to Envoy and to the backend, so the count omits them."""
-    with contextlib.closing(Stream(*await asyncio.open_connection("127.0.0.1", port))) as stream:
-        await _send(stream, WARM_UP_REQUESTS)
-        await callgrind.reset()
-        await _send(stream, REQUESTS)
-        return await callgrind.instructions() / REQUESTS
+async def _compare(proxies: list[_Proxy], scenario: int) -> list[Cost]:
+    """The warm-up opens the connections to the backend, so the counts omit them."""
+    streams = [Stream(*await asyncio.open_connection("127.0.0.1", each.ports[scenario])) for each in proxies]
+    try:
+        await _send(streams, WARM_UP_REQUESTS)
+        await asyncio.gather(*(each.callgrind.reset() for each in proxies))
+        await _send(streams, REQUESTS)
+        counts = await asyncio.gather(*(each.callgrind.instructions() for each in proxies))
+    finally:
+        for stream in streams:
+            stream.close()
+    return [
+        Cost(count / REQUESTS, proxy.slots_by_port[proxy.ports[scenario]])
+        for proxy, count in zip(proxies, counts, strict=True)
+    ]
 
 
 async def _check_accepted(api: agent.Api) -> None:
@@ -75,18 +95,27 @@ async def _check_complete_log(folder: Path) -> None:
         await asyncio.sleep(agent.POLL_SECONDS)
 
 
-async def measure(binary: Path, envoy: Path, folder: Path, with_slots: bool) -> list[Cost]:
-    """The cost in each scenario."""
-    (folder / "objects").mkdir()
-    (folder / "objects/all.yaml").write_text("\n---\n".join(map(json.dumps, scenarios.objects())))
-    callgrind, flags = Callgrind(envoy, folder), slots.runtime_flags(envoy, with_slots)
-    with contextlib.closing(await asyncio.start_server(_serve, "127.0.0.1", scenarios.BACKEND_PORT)):
+@contextlib.asynccontextmanager
+async def _proxy(binary: Path, envoy: Path, with_slots: bool) -> AsyncIterator[_Proxy]:
+    first_port = FIRST_PORT_WITH_SLOTS if with_slots else FIRST_PORT_WITHOUT_SLOTS
+    ports = range(first_port, first_port + len(scenarios.SCENARIOS))
+    with tempfile.TemporaryDirectory(prefix="slots-") as name:
+        folder = Path(name)
+        (folder / "objects").mkdir()
+        (folder / "objects/all.yaml").write_text("\n---\n".join(map(json.dumps, scenarios.objects(ports))))
+        callgrind, flags = Callgrind(envoy, folder), slots.runtime_flags(envoy, with_slots)
         async with agent.running(binary, callgrind.launcher, folder, Profile.COMPATIBLE, flags) as api:
             await api.until_loaded()
             await _check_accepted(api)
-            slots_by_port = await admin.slots_by_port(folder)
+            proxy = _Proxy(callgrind, ports, await admin.slots_by_port(folder))
             await callgrind.instrument(True)
-            counts = {each.port: await _instructions(callgrind, each.port) for each in scenarios.SCENARIOS}
+            yield proxy
             await callgrind.instrument(False)
             await _check_complete_log(folder)
-    return [Cost(count, slots_by_port[port]) for port, count in counts.items()]
+
+
+async def measure(binary: Path, envoy: Path) -> list[list[Cost]]:
+    """For each scenario, the cost without slots and the cost with them."""
+    with contextlib.closing(await asyncio.start_server(_serve, "127.0.0.1", scenarios.BACKEND_PORT)):
+        async with _proxy(binary, envoy, with_slots=False) as old, _proxy(binary, envoy, with_slots=True) as new:
+            return [await _compare([old, new], scenario) for scenario in range(len(scenarios.SCENARIOS))]

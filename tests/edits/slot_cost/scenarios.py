@@ -21,7 +21,6 @@ class Scenario:
     """The measured Route has the policy `own`. Each policy of `neighbors` is on another Route."""
 
     title: str
-    port: int
     own: Policy | None
     neighbors: list[Policy]
 
@@ -38,10 +37,10 @@ JWT = "SecurityPolicy", {"jwt": {"providers": [{"name": NAME, "localJWKS": {"inl
 LIMIT = "BackendTrafficPolicy", {"rateLimit": {"local": {"rules": [{"limit": {"requests": 10**6, "unit": "Hour"}}]}}}
 SECURITY = [JWT, _sample("policy-cors"), _sample("authorization"), _sample("basic-auth"), _ext_auth(0)]
 SCENARIOS = [
-    Scenario("A plain Route, no policies", 20081, None, []),
-    Scenario("A plain Route beside six kinds of policies", 20082, None, [*SECURITY, LIMIT]),
-    Scenario("A Route with a local limit, beside the other five", 20083, LIMIT, SECURITY),
-    Scenario("A plain Route beside 30 extAuth policies", 20084, None, [_ext_auth(number) for number in range(30)]),
+    Scenario("A plain Route, no policies", None, []),
+    Scenario("A plain Route beside six kinds of policies", None, [*SECURITY, LIMIT]),
+    Scenario("A Route with a local limit, beside the other five", LIMIT, SECURITY),
+    Scenario("A plain Route beside 30 extAuth policies", None, [_ext_auth(number) for number in range(30)]),
 ]
 
 
@@ -61,10 +60,10 @@ def _route(port: int, route: str, policy: Policy | None) -> list[Json]:
     return result
 
 
-def objects() -> list[Json]:
-    """The proxy has one worker, and otherwise the defaults."""
+def objects(ports: range) -> list[Json]:
+    """`ports` has the port of each scenario. The proxy has one worker, and otherwise the defaults."""
     proxy = {"group": ENVOY_GATEWAY, "kind": "EnvoyProxy", "name": NAME, "namespace": "default"}
-    listeners = [{"name": f"port-{each.port}", "port": each.port, "protocol": "HTTP"} for each in SCENARIOS]
+    listeners = [{"name": f"port-{port}", "port": port, "protocol": "HTTP"} for port in ports]
     specs = {
         "GatewayClass": {"controllerName": f"{ENVOY_GATEWAY}/gatewayclass-controller", "parametersRef": proxy},
         "EnvoyProxy": {"concurrency": 1},
@@ -73,8 +72,8 @@ def objects() -> list[Json]:
     }
     result: list[Json] = [{"kind": kind, "name": NAME, "spec": spec} for kind, spec in specs.items()]
     result += [each for each in features.read("common/objects.yaml")["objects"] if each["name"] == "users"]
-    for scenario in SCENARIOS:
-        result += _route(scenario.port, MEASURED, scenario.own)
+    for port, scenario in zip(ports, SCENARIOS, strict=True):
+        result += _route(port, MEASURED, scenario.own)
         for number, policy in enumerate(scenario.neighbors):
-            result += _route(scenario.port, f"neighbor-{number}", policy)
+            result += _route(port, f"neighbor-{number}", policy)
     return [complete(short) for short in result]
