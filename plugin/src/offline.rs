@@ -61,6 +61,7 @@ pub fn translate(
     print_file_findings(&sources, printer);
 
     let mut resources: Resources = found.into_iter().map(|found| found.object).collect();
+    resources.set_runtime_flags(configuration.runtime_flags());
     if let Some(time) = files.at.or_else(now) {
         resources.set_now(time);
     }

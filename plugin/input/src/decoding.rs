@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use gateway_api::any_object::AnyObject;
 use gateway_api::config::Config;
-use gateway_api::envoy_gateway::EnvoyGateway;
 use gateway_api::envoy_gateway::defaults::SHUTDOWN_MANAGER_IMAGE;
+use gateway_api::envoy_gateway::{EnvoyGateway, RuntimeFlags};
 use gateway_infra::settings::InfraSettings;
 use gateway_resources::decode::{self, DecodedConfig, ManifestFinding};
 use serde_json::Value;
@@ -40,6 +40,11 @@ impl Configuration {
             file: Arc::new(config),
             settings,
         }
+    }
+
+    /// The runtime flags, which every translation with these settings needs: see `Resources::set_runtime_flags`.
+    pub fn runtime_flags(&self) -> Arc<RuntimeFlags> {
+        Arc::new(self.file.runtime_flags.clone().unwrap_or_default())
     }
 
     /// The settings for rendering a fleet's objects. No control plane runs here, so the shutdown manager's image

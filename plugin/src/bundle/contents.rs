@@ -190,9 +190,11 @@ fn object_states(
     resources.set_now(at);
     // The states are only compared with each other. An invalid configuration is reported when the bundle is opened.
     let configuration = configuration.and_then(|json| offline::configuration_in(CONFIGURATION, &json.to_string()).ok());
+    let configuration = configuration.unwrap_or_default();
+    resources.set_runtime_flags(configuration.runtime_flags());
     let settings = Config {
         controller_namespace: namespace.to_owned(),
-        ..configuration.unwrap_or_default().settings
+        ..configuration.settings
     };
     let outcome = pipeline::run(&resources, &settings, &mut pipeline::Cache::default());
     let sources = Sources::default();

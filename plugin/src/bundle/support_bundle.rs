@@ -150,6 +150,7 @@ impl SupportBundle {
         }
         let mut resources: Resources = objects.into_iter().collect();
         resources.set_now(self.metadata.at);
+        resources.set_runtime_flags(self.configuration.runtime_flags());
 
         let proxies = self.document::<ProxyList>(PROXIES)?;
         let versions = proxies.map(envoy_versions).unwrap_or_default();

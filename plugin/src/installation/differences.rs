@@ -83,7 +83,8 @@ pub(crate) async fn compare(
     // In a translation, objects that can't be read would look as if they were missing.
     if is_serving && differences.unlisted.is_empty() {
         let mut undecoded = UnreadObjects::default();
-        let (resources, statuses) = decode_cluster_objects(objects, offline::now(), &mut undecoded);
+        let (mut resources, statuses) = decode_cluster_objects(objects, offline::now(), &mut undecoded);
+        resources.set_runtime_flags(configuration.runtime_flags());
         differences.unparsed = undecoded.failed().map(|(_, why)| why.clone()).collect();
 
         let running = differences.list_proxies(cluster).await?;

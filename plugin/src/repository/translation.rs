@@ -136,6 +136,7 @@ impl<'a> TreeInput<'a> {
         let decoded_objects = std::mem::take(&mut cluster.objects);
         let objects = decoded_objects.iter().map(|decoded| &decoded.object);
         let mut resources: Resources = objects.clone().cloned().collect();
+        resources.set_runtime_flags(cluster.configuration.runtime_flags());
 
         assumed::assume_oidc_hmac_secret(&mut resources, objects, &settings.controller_namespace);
         drop(decoded_objects);

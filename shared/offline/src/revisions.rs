@@ -1,7 +1,10 @@
 //! Compares two revisions of the files for one cluster. Unlike manifests that are applied, a revision also removes objects.
 
+use std::sync::Arc;
+
 use gateway_api::any_object::AnyObject;
 use gateway_api::config::Config;
+use gateway_api::envoy_gateway::RuntimeFlags;
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_evidence::assumed;
 use gateway_pipeline::{self as pipeline, PipelineOutput};
@@ -33,7 +36,12 @@ pub struct Revision {
 
 impl Revision {
     /// Its translation, and its objects.
-    fn translate(&self, now: Option<Timestamp>, assumptions: &mut Vec<String>) -> (PipelineOutput, Vec<AppliedObject>) {
+    fn translate(
+        &self,
+        flags: Option<Arc<RuntimeFlags>>,
+        now: Option<Timestamp>,
+        assumptions: &mut Vec<String>,
+    ) -> (PipelineOutput, Vec<AppliedObject>) {
         let Self {
             objects,
             stand_ins,
@@ -43,6 +51,9 @@ impl Revision {
         } = self;
 
         let mut empty_cluster = Resources::default();
+        if let Some(flags) = flags {
+            empty_cluster.set_runtime_flags(flags);
+        }
         if let Some(now) = now {
             empty_cluster.set_now(now);
         }
@@ -80,9 +91,20 @@ impl Revision {
 
 /// What changes from `before` to `after` at the time `now`. `name` is that of the cluster.
 pub fn compare(name: &str, before: &Revision, after: &Revision, now: Option<Timestamp>) -> Preview {
+    compare_with_flags(name, (before, None), (after, None), now)
+}
+
+/// Like [`compare`], with the runtime flags of each revision.
+#[doc(hidden)]
+pub fn compare_with_flags(
+    name: &str,
+    (before, old_flags): (&Revision, Option<Arc<RuntimeFlags>>),
+    (after, new_flags): (&Revision, Option<Arc<RuntimeFlags>>),
+    now: Option<Timestamp>,
+) -> Preview {
     let mut assumed = Vec::new();
-    let (old, old_objects) = before.translate(now, &mut Vec::new());
-    let (new, new_objects) = after.translate(now, &mut assumed);
+    let (old, old_objects) = before.translate(old_flags, now, &mut Vec::new());
+    let (new, new_objects) = after.translate(new_flags, now, &mut assumed);
     let old_sources = before.sources();
     let new_sources = after.sources();
     let current = ExplainContext::new(&old, &old_sources, None);

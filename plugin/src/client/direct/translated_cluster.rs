@@ -3,7 +3,7 @@
 use gateway_api::kinds::ObjectKind;
 use gateway_evidence::live::LiveEvidence;
 use gateway_install::CONFIG_MAP;
-use gateway_offline::cluster::translation::translate_cluster;
+use gateway_offline::cluster::translation::translate_cluster_with_flags;
 use gateway_offline::other_controllers::{self, OtherControllers};
 use gateway_pipeline::PipelineOutput;
 use gateway_plugin_input::decoding::Configuration;
@@ -58,11 +58,12 @@ impl TranslatedCluster {
             stored.unread.lists.insert(ObjectKind::Extension, unlisted);
         }
 
-        let (outcome, sources) = translate_cluster(
+        let (outcome, sources) = translate_cluster_with_flags(
             &stored.objects,
             manifests,
             stored.unread.clone(),
             &configuration.settings,
+            Some(configuration.runtime_flags()),
             offline::now(),
         );
         Self {

@@ -6,7 +6,7 @@ use std::path::Path;
 use gateway_api::any_object::AnyObject;
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_findings::report::{Finding, ReportedObject};
-use gateway_offline::revisions::{Revision, compare};
+use gateway_offline::revisions::{Revision, compare_with_flags};
 use gateway_plugin_input::exit::{Exit, Failure};
 use gateway_plugin_input::flags::FileFlags;
 use gateway_plugin_input::input::Reader;
@@ -280,7 +280,8 @@ fn preview_cluster(
         new.drop_guesses_about_deleted(old, &mut after, &mut new_findings);
         relevance::equalize_random_secrets(&mut before.objects, &after.objects, old, new);
     }
-    let mut preview = compare(name, &before, &after, now);
+    let flags = |cluster: &TreeCluster| cluster.configuration.runtime_flags();
+    let mut preview = compare_with_flags(name, (&before, old.map(flags)), (&after, new.map(flags)), now);
     if let Some(cluster) = new {
         complete(&mut preview, cluster, new_findings);
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_api::config::Config;
+use gateway_api::envoy_gateway::RuntimeFlags;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_api::status::generations::ObservedGenerations;
@@ -55,11 +56,27 @@ pub fn decode_cluster_objects(
 pub fn translate_cluster(
     objects: &[(ObjectKind, Value)],
     manifests: &[(ObjectKind, Value)],
-    mut unread: UnreadObjects,
+    unread: UnreadObjects,
     config: &Config,
     now: Option<Timestamp>,
 ) -> (PipelineOutput, Sources) {
+    translate_cluster_with_flags(objects, manifests, unread, config, None, now)
+}
+
+/// Like [`translate_cluster`], with the installation's runtime flags.
+#[doc(hidden)]
+pub fn translate_cluster_with_flags(
+    objects: &[(ObjectKind, Value)],
+    manifests: &[(ObjectKind, Value)],
+    mut unread: UnreadObjects,
+    config: &Config,
+    flags: Option<Arc<RuntimeFlags>>,
+    now: Option<Timestamp>,
+) -> (PipelineOutput, Sources) {
     let (mut resources, stored_statuses) = decode_cluster_objects(objects, now, &mut unread);
+    if let Some(flags) = flags {
+        resources.set_runtime_flags(flags);
+    }
 
     // An object that the manifests define needs no placeholder.
     let is_unread = |kind: ObjectKind, key: &ObjectKey| {
