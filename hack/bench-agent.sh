@@ -22,7 +22,8 @@ profile=${PROXY_PROFILE:-Compatible}
 case $profile in
   Compatible) label=gateway-agent ;;
   Lean) label="gateway-agent, lean" ;;
-  *) fail "PROXY_PROFILE is Compatible or Lean, not $profile" ;;
+  LeanStatistics) label="gateway-agent, lean statistics" ;;
+  *) fail "PROXY_PROFILE is Compatible, Lean or LeanStatistics, not $profile" ;;
 esac
 class=bench
 arguments=(--class "$class" --process gateway-agent --label "$label" --routes "1000,5000,20000" --parallel 3 "$@")

@@ -15,7 +15,7 @@
 # gatewayClass: ""                 # creates a GatewayClass with this name
 # namespaceMode: ControllerNamespace
 # watchNamespaces: []              # all
-# proxyProfile: Compatible         # Lean saves memory and CPU, and keeps fewer statistics; a change replaces the proxies
+# proxyProfile: Compatible         # LeanStatistics saves memory and CPU, and keeps fewer statistics; a change replaces the proxies
 # clusterDomain: cluster.local
 # fixedUser: true                  # false lets the platform assign user IDs, as OpenShift requires
 # clientCertificates: true         # false creates nothing in kube-system, as GKE Autopilot requires

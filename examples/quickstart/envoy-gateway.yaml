@@ -16,8 +16,8 @@ provider:
     infrastructure:
       type: Host
       host: {}
-# Fewer statistics and one cluster for each backend: see docs/operating/lean-profile.md.
-proxyProfile: Lean
+# Fewer statistics, which makes Envoy cheaper: see docs/operating/lean-profile.md.
+proxyProfile: LeanStatistics
 logging:
   level:
     default: info

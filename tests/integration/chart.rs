@@ -386,7 +386,7 @@ fn schema(prefix: &str) -> Value {
             ValueType::Count => json!({ "type": ["integer", "null"], "minimum": 0 }),
             ValueType::Amount => json!({ "type": ["integer", "string", "null"], "minimum": 0 }),
             ValueType::PullPolicy => json!({ "enum": ["", "Always", "IfNotPresent", "Never", null] }),
-            ValueType::ProxyProfile => json!({ "enum": ["Compatible", "Lean", null] }),
+            ValueType::ProxyProfile => json!({ "enum": ["Compatible", "Lean", "LeanStatistics", null] }),
             ValueType::NamespaceMode => json!({ "enum": ["ControllerNamespace", "GatewayNamespace", null] }),
             ValueType::Strings => list(text.clone()),
             ValueType::Labels => {

@@ -52,7 +52,7 @@ own keys over the chart's:
   kubernetesClusterDomain: other.local
   namespaceMode: ControllerNamespace
   watchNamespaces: []
-  proxyProfile: Compatible
+  proxyProfile: LeanStatistics
   fixedUser: true
   queryGroups: []
   global:

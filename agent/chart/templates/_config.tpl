@@ -38,8 +38,8 @@
     {{- $_ := unset $kubernetes "watch" -}}
   {{- end -}}
   {{- with $values.proxyProfile }}{{ $_ := set $config "proxyProfile" . }}{{ end -}}
-  {{- if not (has ($config.proxyProfile | default "Compatible") (list "Compatible" "Lean")) -}}
-    {{- fail (printf "proxyProfile in the configuration is %v. Use Compatible or Lean." $config.proxyProfile) -}}
+  {{- if not (has ($config.proxyProfile | default "Compatible") (list "Compatible" "Lean" "LeanStatistics")) -}}
+    {{- fail (printf "proxyProfile in the configuration is %v. Use Compatible, Lean or LeanStatistics." $config.proxyProfile) -}}
   {{- end -}}
   {{- $flags := ($config.runtimeFlags).disabled | default list -}}
   {{- if and (hasKey $values "fixedUser") (eq $values.fixedUser (has "FixedUser" $flags)) -}}

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use gateway_api::config::DEFAULT_CONTROLLER_NAMESPACE;
 use gateway_api::envoy_gateway::behavior::Behavior;
-use gateway_api::envoy_proxy::profile;
+use gateway_api::envoy_proxy::profile::ProfileChoice;
 use gateway_documents::pointer::optional_string_at;
 use gateway_documents::reading;
 use gateway_install::chart::ChartValues;
@@ -122,6 +122,11 @@ fn with_hints(mut failure: Failure, hints: &[impl ToString]) -> Failure {
 
 /// The values that the flags set.
 fn values_from_flags(settings: &InstallFlags) -> Values {
+    let profile = settings.proxy_profile.map(|profile| match profile {
+        ProxyProfile::Compatible => ProfileChoice::Compatible,
+        ProxyProfile::Lean => ProfileChoice::Lean,
+        ProxyProfile::LeanStatistics => ProfileChoice::LeanStatistics,
+    });
     Values {
         image: settings.image.clone(),
         replicas: settings.replicas,
@@ -132,12 +137,9 @@ fn values_from_flags(settings: &InstallFlags) -> Values {
             NamespaceMode::GatewayNamespace => values::NamespaceMode::GatewayNamespace,
         }),
         watch_namespaces: settings.watch_namespaces.as_deref().map(watched_namespaces),
-        proxy_profile: settings.proxy_profile.map(|profile| match profile {
-            ProxyProfile::Compatible => profile::ProxyProfile::Compatible,
-            ProxyProfile::Lean => profile::ProxyProfile::Lean,
-        }),
         ..Values::default()
     }
+    .with_profile(profile)
 }
 
 /// The resources in `--requests` and `--limits`, if either is given.
@@ -334,7 +336,7 @@ pub fn options(namespace: &str, input: InstallInput, earlier: PreviousInstall) -
     let config = config
         .with_values(&values)
         .and_then(|config| config.or_behavior(behavior))
-        .and_then(|config| config.or_proxy_profile(earlier_file.proxy_profile))
+        .and_then(|config| config.or_profile(earlier_file.profile()))
         .map_err(|findings| invalid_configuration(&findings))?;
 
     let options = InstallOptions {
@@ -472,10 +474,20 @@ mod tests {
             });
             input.config = named.map(|text| ConfigFile::read("f", &format!("kind: EnvoyGateway\n{text}")).unwrap());
             let options = options("gw", input, earlier).unwrap();
-            assert_eq!(options.values.to_stored().proxy_profile, None);
-            options.config.file.proxy_profile.map(|profile| profile.as_str())
+            assert_eq!(options.values.to_stored().profile(), None);
+            options.config.file.profile().map(|profile| profile.as_str())
         };
         let lean = "proxyProfile: Lean";
+        let statistics = "proxyProfile: LeanStatistics";
+        assert_eq!(
+            installed(lean, Some(ProxyProfile::LeanStatistics), None),
+            Some("LeanStatistics")
+        );
+        assert_eq!(installed(statistics, None, Some("")), Some("LeanStatistics"));
+        assert_eq!(
+            installed(statistics, Some(ProxyProfile::Compatible), None),
+            Some("Compatible")
+        );
         assert_eq!(installed("", None, None), None);
         assert_eq!(installed("", Some(ProxyProfile::Lean), None), Some("Lean"));
         assert_eq!(installed(lean, None, None), Some("Lean"));

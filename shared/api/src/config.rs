@@ -183,7 +183,7 @@ impl Config {
 
     /// `file` as JSON, with the extra keys that give a reader this namespace and DNS domain.
     pub fn with_extras(&self, file: &EnvoyGateway) -> serde_json::Value {
-        let mut document = serde_json::to_value(file).unwrap_or_default();
+        let mut document = file.to_value();
         if let Some(fields) = document.as_object_mut() {
             fields.insert("x-namespace".to_owned(), self.controller_namespace.as_str().into());
             fields.insert("x-dnsDomain".to_owned(), self.dns_domain.as_str().into());

@@ -11,6 +11,7 @@ mod labels;
 mod monitoring;
 pub mod object;
 pub mod options;
+mod profile;
 pub mod rbac;
 mod scaling;
 mod topology_webhook;

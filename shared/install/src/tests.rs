@@ -391,3 +391,17 @@ fn an_image_in_the_configuration_follows_the_values_unless_the_user_set_it() {
         .with_values(&values("config: {envoyGateway: {provider: {type: Other}}}"))
         .unwrap_err();
 }
+
+#[test]
+fn later_proxy_profile_replaces_an_earlier_one_and_is_not_stored() {
+    let read = |name: &str| serde_yaml::from_str::<Values>(&format!("proxyProfile: {name}")).unwrap();
+    let names = ["Compatible", "Lean", "LeanStatistics"];
+    for earlier in names {
+        for later in names {
+            let values = read(earlier).overlaid(read(later)).overlaid(read("null"));
+            assert_eq!(values.profile().unwrap().as_str(), later);
+            assert_eq!(serde_json::json!(values), serde_json::json!({"proxyProfile": later}));
+            assert_eq!(values.to_stored(), Values::default());
+        }
+    }
+}

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use gateway_api::config::DEFAULT_DNS_DOMAIN;
 use gateway_api::envoy_gateway::provider::KubernetesDeployModeType;
-use gateway_api::envoy_proxy::profile::ProxyProfile;
+use gateway_api::envoy_proxy::profile::{ProfileChoice, ProxyProfile};
 use k8s_openapi::api::core::v1::{Affinity, EnvVar, ResourceRequirements, Toleration, TopologySpreadConstraint};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::chart::keys::{KEYS, ValuesKey};
 use crate::chart::{ChartValues, ResolvedValues, is_empty, nested};
-use crate::images;
+use crate::{images, profile};
 
 /// The image that is released together with this build. `make release` sets it.
 pub const RELEASED_IMAGE: Option<&str> = option_env!("GATEWAY_RELEASED_IMAGE");
@@ -51,8 +51,8 @@ pub struct Values {
     /// The watched namespaces, empty for all; written to the configuration file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub watch_namespaces: Option<Vec<String>>,
-    /// The profile of the proxies; written to the configuration file.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// The profile of the proxies; written to the configuration file. `LeanStatistics` is kept in `chart` instead.
+    #[serde(flatten, with = "profile")]
     pub proxy_profile: Option<ProxyProfile>,
     /// The cluster's DNS domain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -98,7 +98,7 @@ pub struct Values {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub query_groups: Option<Vec<String>>,
     /// All other keys, which are mostly those of Envoy Gateway's chart.
-    #[serde(flatten)]
+    #[serde(flatten, deserialize_with = "profile::deserialize_chart")]
     pub chart: ChartValues,
 }
 
@@ -121,9 +121,33 @@ impl From<NamespaceMode> for KubernetesDeployModeType {
 }
 
 impl Values {
+    /// The profile of the proxies, as it was written.
+    #[doc(hidden)]
+    pub fn profile(&self) -> Option<ProfileChoice> {
+        match self.proxy_profile {
+            Some(profile) => Some(profile.into()),
+            None => profile::has_lean_statistics(&self.chart).then_some(ProfileChoice::LeanStatistics),
+        }
+    }
+
+    /// These values with another profile of the proxies.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_profile(mut self, profile: Option<ProfileChoice>) -> Self {
+        if profile == Some(ProfileChoice::LeanStatistics) {
+            self.proxy_profile = None;
+            self.chart.0.insert(ProfileChoice::KEY.to_owned(), json!(profile));
+        } else {
+            self.proxy_profile = profile.map(ProfileChoice::clusters);
+            self.chart.0.remove(ProfileChoice::KEY);
+        }
+        self
+    }
+
     /// These values, overridden by the ones set in `over`.
     #[must_use]
     pub fn overlaid(self, over: Self) -> Self {
+        let profile = over.profile().or(self.profile());
         let mut below = self.without_keys_that_hide(&over.chart);
         below.chart.overlay(&json!(over.chart));
         let Self {
@@ -135,7 +159,7 @@ impl Values {
             gateway_class,
             namespace_mode,
             watch_namespaces,
-            proxy_profile,
+            proxy_profile: _,
             cluster_domain,
             node_selector,
             tolerations,
@@ -161,7 +185,7 @@ impl Values {
             gateway_class: gateway_class.or(below.gateway_class),
             namespace_mode: namespace_mode.or(below.namespace_mode),
             watch_namespaces: watch_namespaces.or(below.watch_namespaces),
-            proxy_profile: proxy_profile.or(below.proxy_profile),
+            proxy_profile: None,
             cluster_domain: cluster_domain.or(below.cluster_domain),
             node_selector: override_unless_empty(node_selector, below.node_selector, BTreeMap::is_empty),
             tolerations: override_unless_empty(tolerations, below.tolerations, Vec::is_empty),
@@ -186,6 +210,7 @@ impl Values {
             query_groups: query_groups.or(below.query_groups),
             chart: below.chart,
         }
+        .with_profile(profile)
     }
 
     /// These values without the own keys that would hide a key in `later`. Their settings move to the chart's keys.

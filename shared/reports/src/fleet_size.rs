@@ -16,7 +16,7 @@ pub struct FleetSize {
     /// The Gateways it serves, by `namespace/name`.
     #[serde_with(skip_apply)]
     pub gateways: Vec<String>,
-    /// Whether it has the lean profile.
+    /// Whether it has the profile `LeanStatistics` or `Lean`.
     pub lean: bool,
     /// Whether an annotation on its EnvoyProxy chooses the profile.
     pub profile_annotated: bool,

@@ -6,7 +6,7 @@
 #   TESTS           regular expression of test names             [every test]
 #   FEATURES        claimed: those of our GatewayClass, or all   [claimed]
 #   MODE            GatewayNamespace or ControllerNamespace      [GatewayNamespace]
-#   PROXY_PROFILE   Compatible or Lean                           [Compatible]
+#   PROXY_PROFILE   Compatible, Lean or LeanStatistics           [Compatible]
 #   INSTALL         no: test what is installed already           [yes]
 #   REPORT          where the report goes; "" for none           [docs/conformance/…, or none with TESTS]
 #   LOG             where the suite's log goes                   [target/conformance.log]
@@ -24,7 +24,8 @@ PROXY_PROFILE=${PROXY_PROFILE:-Compatible}
 case $PROXY_PROFILE in
   Compatible) suffix= ;;
   Lean) suffix=-lean ;;
-  *) echo "PROXY_PROFILE is Compatible or Lean, not $PROXY_PROFILE" >&2; exit 64 ;;
+  LeanStatistics) suffix=-lean-statistics ;;
+  *) echo "PROXY_PROFILE is Compatible, Lean or LeanStatistics, not $PROXY_PROFILE" >&2; exit 64 ;;
 esac
 target=$(readlink -f "${CARGO_TARGET_DIR:-target}")
 LOG=${LOG:-$target/conformance.log}

@@ -26,6 +26,7 @@ class Profile(enum.Enum):
 
     COMPATIBLE = "Compatible"
     LEAN = "Lean"
+    LEAN_STATISTICS = "LeanStatistics"
 
 
 @dataclass(frozen=True)
@@ -49,7 +50,7 @@ class Case:
 
     def __str__(self) -> str:
         order = ", second order" if self.second_order else ""
-        profile = ", lean" if self.profile is Profile.LEAN else ""
+        profile = {Profile.LEAN: ", lean", Profile.LEAN_STATISTICS: ", lean statistics"}.get(self.profile, "")
         return f"{'+'.join(self.names)} {self.layout.value}{order}{profile}"
 
     @property

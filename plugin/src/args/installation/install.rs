@@ -173,8 +173,10 @@ pub enum NamespaceMode {
 pub enum ProxyProfile {
     /// The statistics and clusters of Envoy Gateway
     Compatible,
-    /// Fewer statistics, and one cluster for each backend, which saves memory and CPU
+    /// Fewer statistics, and one cluster for each backend, which its Routes share
     Lean,
+    /// Fewer statistics, which saves memory and CPU and does not affect traffic (recommended)
+    LeanStatistics,
 }
 
 /// The release channels of the Gateway API.

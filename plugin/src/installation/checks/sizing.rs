@@ -24,6 +24,7 @@ const COMPATIBLE_CLUSTER: ClusterCost = ClusterCost {
     scrape_microseconds: 980,
 };
 
+/// Measured with `Lean` and a backend for each route, where sharing saves no cluster.
 const LEAN_CLUSTER: ClusterCost = ClusterCost {
     kibibytes: 71,
     start_microseconds: 430,
@@ -42,7 +43,7 @@ const POOL_KIBIBYTES: u64 = 20;
 /// The workers that are assumed if the EnvoyProxy doesn't set `concurrency`.
 const ASSUMED_WORKERS: u64 = 2;
 
-/// The number of clusters from which the lean profile is recommended.
+/// The number of clusters from which `LeanStatistics` is recommended.
 const LARGE_FLEET_CLUSTERS: u64 = 500;
 
 /// How many pieces of advice are listed.
@@ -70,21 +71,14 @@ pub(super) fn advice(fleets: &[FleetSize]) -> Vec<InstallCheck> {
     checks
 }
 
-/// Recommends the lean profile for a large fleet.
+/// Recommends `LeanStatistics` for a large fleet.
 fn profile_advice(fleet: &FleetSize) -> Option<InstallCheck> {
     if fleet.lean || fleet.clusters < LARGE_FLEET_CLUSTERS {
         return None;
     }
 
     let current = memory_mebibytes(fleet.routes, fleet.clusters, COMPATIBLE_CLUSTER.kibibytes);
-    let saving = |clusters| current.saturating_sub(memory_mebibytes(fleet.routes, clusters, LEAN_CLUSTER.kibibytes));
-    let least = saving(fleet.clusters);
-    let most = saving(fleet.clusters.saturating_sub(fleet.duplicate_clusters));
-    let with_sharing = if most > least {
-        format!(" (up to {most} MiB with shared clusters)")
-    } else {
-        String::new()
-    };
+    let saving = current.saturating_sub(memory_mebibytes(fleet.routes, fleet.clusters, LEAN_CLUSTER.kibibytes));
     let start = seconds(
         fleet.clusters,
         COMPATIBLE_CLUSTER.start_microseconds - LEAN_CLUSTER.start_microseconds,
@@ -94,15 +88,16 @@ fn profile_advice(fleet: &FleetSize) -> Option<InstallCheck> {
         COMPATIBLE_CLUSTER.scrape_microseconds - LEAN_CLUSTER.scrape_microseconds,
     );
     let text = format!(
-        "{}, so the lean profile would save each proxy about {least} of {current} MiB{with_sharing}, {start} of CPU at \
+        "{}, so the profile LeanStatistics would save each proxy about {saving} of {current} MiB, {start} of CPU at \
          start-up and {scrape} for each scrape",
         describe(fleet)
     );
 
     let how = if fleet.profile_annotated {
-        format!("set the annotation {PROFILE_ANNOTATION} of its EnvoyProxy to Lean")
+        format!("set the annotation {PROFILE_ANNOTATION} of its EnvoyProxy to LeanStatistics")
     } else {
-        "set `proxyProfile: Lean` in the agent's configuration or the chart's values (upgrade --proxy-profile Lean)"
+        "set `proxyProfile: LeanStatistics` in the agent's configuration or the chart's values (upgrade \
+         --proxy-profile LeanStatistics)"
             .to_owned()
     };
     let fix = format!("{how}. That replaces the proxies and drops some statistics: see {PAGE}");
@@ -278,17 +273,14 @@ mod tests {
             own_backends.contains("about 102 of 504 MiB, 15.7 s of CPU"),
             "{own_backends}"
         );
-        assert!(own_backends.contains("proxyProfile: Lean"), "{own_backends}");
+        assert!(own_backends.contains("proxyProfile: LeanStatistics"), "{own_backends}");
 
         let one_backend = only_advice(FleetSize {
             duplicate_clusters: 999,
             profile_annotated: true,
             ..fleet(1_000)
         });
-        assert!(
-            one_backend.contains("about 20 of 133 MiB (up to 90 MiB"),
-            "{one_backend}"
-        );
+        assert!(one_backend.contains("about 20 of 133 MiB, "), "{one_backend}");
         assert!(one_backend.contains(PROFILE_ANNOTATION), "{one_backend}");
     }
 

@@ -1,5 +1,6 @@
 //! Checks of what an installation would change about the control plane that runs now.
 
+use gateway_api::envoy_proxy::profile::ProfileChoice;
 use gateway_api::names::FLEET_MANAGED_BY;
 use gateway_findings::shell::ShellCommand;
 use gateway_install::{CONFIG_MAP, InstallKind, VALUES_ANNOTATION, VERSION};
@@ -92,17 +93,30 @@ pub(super) fn profile(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Insta
     let Some(old_config) = config_map.and_then(ownership::configuration) else {
         return Vec::new();
     };
-    let old_profile = old_config.proxy_profile.unwrap_or_default();
-    let new_profile = plan.options.config.file.proxy_profile.unwrap_or_default();
+    let old_profile = old_config.profile().unwrap_or(ProfileChoice::Compatible);
+    let new_profile = plan.options.config.file.profile().unwrap_or(ProfileChoice::Compatible);
     if old_profile == new_profile {
         return Vec::new();
     }
+    let consequence = if old_profile.statistics() == new_profile.statistics() {
+        "clusters are replaced"
+    } else {
+        "proxies are replaced"
+    };
+    let effect = if old_profile.clusters() == new_profile.clusters() {
+        "their statistics change"
+    } else if old_profile == ProfileChoice::Lean {
+        "their statistics and cluster names change, and BackendTrafficPolicies on Services and Backends stop applying \
+         without mergeBackends"
+    } else {
+        "their statistics and cluster names change, and BackendTrafficPolicies on Services and Backends start to apply"
+    };
     vec![InstallCheck::warning(
         format!(
-            "the proxy profile changes from {old_profile} to {new_profile}, so proxies are replaced unless their \
+            "the proxy profile changes from {old_profile} to {new_profile}, so {consequence} unless their \
              EnvoyProxy chooses a profile"
         ),
-        "their statistics and cluster names change: see docs/operating/lean-profile.md",
+        format!("{effect}: see docs/operating/lean-profile.md"),
     )]
 }
 

@@ -19,9 +19,12 @@ use telemetry::{EnvoyGatewayMetrics, EnvoyGatewayTraces, LogLevel};
 
 use crate::duration::Duration;
 use crate::envoy_proxy::EnvoyProxySpec;
-use crate::envoy_proxy::profile::ProxyProfile;
+use crate::envoy_proxy::profile::{ProfileChoice, ProxyProfile};
 use crate::kubernetes::quantity::Quantity;
-use crate::schema::string_enum::string_enum;
+use crate::schema::string_enum::{UnknownValue, string_enum};
+
+/// The runtime flag that stands for `proxyProfile: LeanStatistics` in a decoded configuration. Users don't write it.
+const LEAN_STATISTICS_FLAG: &str = "proxyProfile=LeanStatistics";
 
 /// The whole configuration file. Every part may be left out.
 #[apply(api_struct!)]
@@ -62,9 +65,9 @@ pub struct EnvoyGateway {
     /// Default settings for all proxies, in the format of an EnvoyProxy's `spec`. An EnvoyProxy referenced by a
     /// GatewayClass or Gateway replaces them or is merged with them, depending on its `mergeType`.
     pub envoy_proxy: Option<EnvoyProxySpec>,
-    /// `Compatible` gives proxies Envoy Gateway's statistics and clusters. `Lean` keeps fewer statistics and shares one
-    /// cluster for each backend, which saves memory and CPU. The annotation `kubectl-gateway.io/proxy-profile` on an
-    /// EnvoyProxy overrides it. A change replaces the proxies. `Compatible` when absent.
+    /// `Compatible` gives proxies Envoy Gateway's statistics and clusters. `LeanStatistics` keeps fewer statistics,
+    /// which saves memory and CPU. `Lean` also shares one cluster for each backend. The annotation
+    /// `kubectl-gateway.io/proxy-profile` on an EnvoyProxy overrides it. `Compatible` when absent.
     pub proxy_profile: Option<ProxyProfile>,
 }
 
@@ -77,7 +80,68 @@ impl EnvoyGateway {
     /// # Errors
     /// When a field has a value that doesn't fit its type.
     pub fn from_value(value: &Value) -> Result<Self, ReadError> {
-        read(value)
+        let mut value = value.clone();
+        // `read` reports an unknown profile, with its path.
+        let profile = Self::take_profile(&mut value).unwrap_or_default();
+        let mut file: Self = read(&value)?;
+        if let Some(profile) = profile {
+            file.set_profile(profile);
+        }
+        Ok(file)
+    }
+
+    /// Removes the profile from a `document` that is about to be decoded, since `proxy_profile` can't hold every value.
+    ///
+    /// # Errors
+    /// When it names no profile.
+    #[doc(hidden)]
+    pub fn take_profile(document: &mut Value) -> Result<Option<ProfileChoice>, UnknownValue> {
+        let Some(fields) = document.as_object_mut() else {
+            return Ok(None);
+        };
+        let profile = match fields.get(ProfileChoice::KEY) {
+            Some(Value::String(name)) if !name.is_empty() => name.parse()?,
+            _ => return Ok(None),
+        };
+        fields.remove(ProfileChoice::KEY);
+        Ok(Some(profile))
+    }
+
+    /// The profile as it was written.
+    #[doc(hidden)]
+    pub fn profile(&self) -> Option<ProfileChoice> {
+        let clusters = self.proxy_profile?;
+        Some(match &self.runtime_flags {
+            Some(flags) => flags.profile(clusters),
+            None => clusters.into(),
+        })
+    }
+
+    /// Sets the profile. `LeanStatistics` is kept as `Compatible` and an internal runtime flag.
+    #[doc(hidden)]
+    pub fn set_profile(&mut self, profile: ProfileChoice) {
+        self.proxy_profile = Some(profile.clusters());
+        if let Some(flags) = &mut self.runtime_flags {
+            flags.enabled.retain(|flag| flag.as_str() != LEAN_STATISTICS_FLAG);
+        }
+        if profile == ProfileChoice::LeanStatistics {
+            let flags = self.runtime_flags.get_or_insert_default();
+            flags.enabled.push(LEAN_STATISTICS_FLAG.into());
+        }
+    }
+
+    /// The configuration as JSON, with the profile as it was written.
+    pub(crate) fn to_value(&self) -> Value {
+        let Some(profile) = self.profile() else {
+            return serde_json::to_value(self).unwrap_or_default();
+        };
+        let mut without_flag = self.clone();
+        without_flag.set_profile(ProfileChoice::Compatible);
+        let mut document = serde_json::to_value(without_flag).unwrap_or_default();
+        if let Some(fields) = document.as_object_mut() {
+            fields.insert(ProfileChoice::KEY.to_owned(), profile.as_str().into());
+        }
+        document
     }
 }
 
@@ -237,6 +301,16 @@ impl RuntimeFlags {
     pub const FILTER_SLOTS: &str = "FilterSlots";
     /// The known flags without a variant.
     pub const OTHER_NAMES: &[&str] = &[Self::FILTER_SLOTS];
+
+    /// The profile of a configuration with these flags, whose `proxy_profile` is `clusters`.
+    #[doc(hidden)]
+    pub fn profile(&self, clusters: ProxyProfile) -> ProfileChoice {
+        if clusters == ProxyProfile::Compatible && self.listed(LEAN_STATISTICS_FLAG) == Some(true) {
+            ProfileChoice::LeanStatistics
+        } else {
+            clusters.into()
+        }
+    }
 
     /// Whether the flag `name` is on, if it is listed.
     pub fn listed(&self, name: &str) -> Option<bool> {

@@ -15,6 +15,53 @@ string_enum! {
     }
 }
 
+string_enum! {
+    /// A profile as users write it. It is a type of its own, since a new variant would break programs that match on
+    /// [`ProxyProfile`].
+    #[doc(hidden)]
+    #[non_exhaustive]
+    pub closed enum ProfileChoice {
+        Compatible = "Compatible",
+        Lean = "Lean",
+        LeanStatistics = "LeanStatistics",
+    }
+}
+
+impl ProfileChoice {
+    /// The key of the profile in the configuration and in the values of an installation.
+    pub const KEY: &str = "proxyProfile";
+
+    /// The profile that the annotation of an EnvoyProxy names, if it has one that names a profile.
+    pub fn annotated(envoy_proxy: &EnvoyProxy) -> Option<Self> {
+        annotation(envoy_proxy)?.parse().ok()
+    }
+
+    /// The profile whose statistics the proxies have.
+    pub const fn statistics(self) -> ProxyProfile {
+        match self {
+            Self::Compatible => ProxyProfile::Compatible,
+            Self::Lean | Self::LeanStatistics => ProxyProfile::Lean,
+        }
+    }
+
+    /// The profile whose clusters the proxies have.
+    pub const fn clusters(self) -> ProxyProfile {
+        match self {
+            Self::Compatible | Self::LeanStatistics => ProxyProfile::Compatible,
+            Self::Lean => ProxyProfile::Lean,
+        }
+    }
+}
+
+impl From<ProxyProfile> for ProfileChoice {
+    fn from(profile: ProxyProfile) -> Self {
+        match profile {
+            ProxyProfile::Compatible => Self::Compatible,
+            ProxyProfile::Lean => Self::Lean,
+        }
+    }
+}
+
 impl Default for ProxyProfile {
     fn default() -> Self {
         Self::DEFAULT
@@ -25,14 +72,15 @@ impl ProxyProfile {
     /// The profile of a configuration that doesn't choose one.
     pub const DEFAULT: Self = Self::Compatible;
 
-    /// The profile that the annotation of an EnvoyProxy names, if it has one that names a profile.
+    /// The profile that the annotation of an EnvoyProxy names, if it has one that names a profile. `LeanStatistics` gives
+    /// `Compatible`, whose clusters it has.
     pub fn annotated(envoy_proxy: &EnvoyProxy) -> Option<Self> {
-        annotation(envoy_proxy)?.parse().ok()
+        ProfileChoice::annotated(envoy_proxy).map(ProfileChoice::clusters)
     }
 
     /// The fault of an annotation that names no profile. Its path leads into the EnvoyProxy.
     pub fn annotation_fault(envoy_proxy: &EnvoyProxy) -> Option<Diagnostic> {
-        let error = annotation(envoy_proxy)?.parse::<Self>().err()?;
+        let error = annotation(envoy_proxy)?.parse::<ProfileChoice>().err()?;
         let path = FieldPath::field("annotations").within("metadata");
         let message = format!("{PROFILE_ANNOTATION} has the {error}");
         Some(Diagnostic::new(path, "InvalidParameters", message))
@@ -85,6 +133,17 @@ mod tests {
             let fault = ProxyProfile::annotation_fault(&annotated(value)).unwrap();
             assert!(fault.message.contains("Compatible, Lean"), "{fault}");
             assert!(fault.message.contains(PROFILE_ANNOTATION), "{fault}");
+        }
+    }
+
+    #[test]
+    fn lean_statistics_is_written_as_it_was_read() {
+        let written = json!({"proxyProfile": "LeanStatistics", "runtimeFlags": {"enabled": ["XDSNameSchemeV2"]}});
+        let file = EnvoyGateway::from_value(&written).unwrap();
+        assert_eq!(file.profile(), Some(ProfileChoice::LeanStatistics));
+        let document = Config::new(&file).with_extras(&file);
+        for path in ["/proxyProfile", "/runtimeFlags/enabled"] {
+            assert_eq!(document.pointer(path), written.pointer(path));
         }
     }
 }

@@ -106,14 +106,21 @@ pub(super) fn read(
         return Err(errors.collect());
     }
 
+    let profile =
+        EnvoyGateway::take_profile(&mut value).map_err(|error| vec![finding("proxyProfile", error.to_string())])?;
     let (typed, empty) = decode_with_zero_values::<EnvoyGateway>(value);
     let mut findings = warnings(&typed, pruned, &empty, finding);
     match typed.result {
-        Ok(config) => Ok(DecodedConfig {
-            config,
-            extras,
-            warnings: findings,
-        }),
+        Ok(mut config) => {
+            if let Some(profile) = profile {
+                config.set_profile(profile);
+            }
+            Ok(DecodedConfig {
+                config,
+                extras,
+                warnings: findings,
+            })
+        }
         Err(mistake) => {
             findings.insert(0, finding(&mistake.path, mistake.message));
             Err(findings)
@@ -238,7 +245,11 @@ mod tests {
                 4,
                 "must be an integer",
             ),
-            ("kind: EnvoyGateway\nproxyProfile: Small\n", 2, "Compatible, Lean"),
+            (
+                "kind: EnvoyGateway\nproxyProfile: Small\n",
+                2,
+                "Compatible, Lean, LeanStatistics",
+            ),
             ("- a\n", 1, "an EnvoyGateway is expected"),
             ("a: [\n", 2, "not YAML"),
         ] {

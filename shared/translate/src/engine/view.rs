@@ -9,6 +9,7 @@ use gateway_api::backend::Backend;
 use gateway_api::config::Config;
 use gateway_api::envoy_gateway::behavior::Conventions;
 use gateway_api::envoy_proxy::EnvoyProxy;
+use gateway_api::envoy_proxy::profile::ProfileChoice;
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
 use gateway_api::gateway_api::reference_grant::ReferenceGrant;
@@ -85,6 +86,17 @@ impl<'a> TrackedResources<'a> {
             .older_proxies()
             .fleet_version(self.config, gateway, envoy_proxy, note);
         Conventions::new(self.config.behavior, envoy)
+    }
+
+    /// The profile of a fleet with this effective EnvoyProxy.
+    pub(crate) fn profile(&self, envoy_proxy: Option<&EnvoyProxy>) -> ProfileChoice {
+        if let Some(annotated) = envoy_proxy.and_then(ProfileChoice::annotated) {
+            return annotated;
+        }
+        match self.resources.runtime_flags() {
+            Some(flags) => flags.profile(self.config.proxy_profile),
+            None => self.config.proxy_profile.into(),
+        }
     }
 
     /// The current time. Not recorded as a look-up: a result that depends on it must record when it expires.

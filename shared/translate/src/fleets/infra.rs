@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use gateway_api::envoy_proxy::profile::ProxyProfile;
 use gateway_api::envoy_proxy::{EnvoyProxy, EnvoyProxyStatus};
 use gateway_api::gateway_api::gateway::{AddressType, Gateway};
 use gateway_api::gateway_api::gateway_class::GatewayClass;
@@ -56,7 +55,7 @@ pub(crate) fn infra(
         name,
         namespace: namespace(view, gateway),
         config: last_accepted.and_then(config).map(Box::new),
-        profile: ProxyProfile::of(view.config(), envoy_proxy),
+        profile: view.profile(envoy_proxy).statistics(),
         listeners: listeners.to_vec(),
         addresses: last_accepted
             .map(|member| addresses(&member.gateway))

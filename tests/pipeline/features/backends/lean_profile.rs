@@ -8,6 +8,7 @@ use gateway_pipeline_tests::pipeline::Pipeline;
 use gateway_xds::table::ResourceType;
 
 const LEAN: &str = "proxyProfile: Lean\n";
+const STATISTICS: &str = "proxyProfile: LeanStatistics\n";
 const EDGE: &str = "infra/edge";
 const TO_CART: &str = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
 
@@ -94,6 +95,10 @@ fn cluster_patch(cluster: &str) -> String {
 fn profile_of_the_installation_or_the_envoy_proxy_reaches_the_infra_ir_and_shares_clusters() {
     for (configuration, annotation, expected, expected_clusters) in [
         ("", None, ProxyProfile::Compatible, &[ONE, TWO][..]),
+        (STATISTICS, None, ProxyProfile::Lean, &[ONE, TWO]),
+        (STATISTICS, Some("Lean"), ProxyProfile::Lean, &[SHARED]),
+        (STATISTICS, Some("Compatible"), ProxyProfile::Compatible, &[ONE, TWO]),
+        (LEAN, Some("LeanStatistics"), ProxyProfile::Lean, &[ONE, TWO]),
         (LEAN, None, ProxyProfile::Lean, &[SHARED]),
         ("", Some("Lean"), ProxyProfile::Lean, &[SHARED]),
         (LEAN, Some("Compatible"), ProxyProfile::Compatible, &[ONE, TWO]),
