@@ -100,6 +100,18 @@ fn the_lean_profile_keeps_the_statistics_that_our_programs_read() {
     assert!(!is_kept(&list, "cluster.a.upstream_cx_connect_ms"));
 }
 
+#[test]
+fn the_lean_profile_keeps_the_counters_that_are_the_only_result_of_a_setting() {
+    for name in [
+        "http_local_rate_limiter.http_local_rate_limit.shadow_mode",
+        "http.http-80.csrf.request_invalid",
+        "cluster.a.ratelimit.failure_mode_allowed",
+        "wasmcustom.logins",
+    ] {
+        assert!(is_kept(&lean_list(), name), "{name}");
+    }
+}
+
 /// Whether the lean profile has the Prometheus metric `envoy_NAME`.
 fn has_metric(list: &StatsMatcher, name: &str) -> bool {
     let name = name.replace("_xx", "_5xx");

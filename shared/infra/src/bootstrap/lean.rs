@@ -14,7 +14,7 @@ use super::options::StatsMatcher;
 use super::{telemetry, to_yaml};
 
 /// Envoy compares a prefix that ends in a dot without building the statistic's name.
-const FAMILIES: [&str; 12] = [
+const FAMILIES: [&str; 17] = [
     "server.",
     "control_plane.",
     // Envoy reads `warming_clusters` itself.
@@ -29,10 +29,17 @@ const FAMILIES: [&str; 12] = [
     "proxy_proto.",
     // These exist only with `enableVirtualHostStats` or a policy's `routeStatName`.
     "vhost.",
+    // A rule in shadow mode has no effect but these counters. Their number doesn't grow with the routes.
+    "http_local_rate_limiter.",
+    "http_bandwidth_limiter.",
+    "connection_limit.",
+    // The metrics that extensions define.
+    "wasmcustom.",
+    "dynamicmodulescustom.",
 ];
 
 /// What is kept of each cluster, and of the request log.
-const SUFFIXES: [&str; 30] = [
+const SUFFIXES: [&str; 31] = [
     // Envoy's health check filter reads these.
     ".membership_degraded",
     ".membership_excluded",
@@ -59,6 +66,8 @@ const SUFFIXES: [&str; 30] = [
     ".upstream_rq_tx_reset",
     ".circuit_breakers.default.cx_open",
     ".outlier_detection.ejections_active",
+    // The only sign of requests that passed because the rate limit service failed.
+    ".ratelimit.failure_mode_allowed",
     ".udp.sess_rx_datagrams",
     ".udp.sess_rx_errors",
     ".udp.sess_tx_datagrams",
