@@ -555,6 +555,7 @@ fn shared_clusters(fleet: &Fleet, assembly: &Assembly, xds: &ir::xds::Xds) -> Ve
         {
             policy.applied.apply_to_cluster(&mut cluster);
         }
+        fleets::lean::raise_default_limits(fleet, &mut cluster);
         served.push(cluster);
     }
     served

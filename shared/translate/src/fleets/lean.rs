@@ -7,14 +7,35 @@ use gateway_api::envoy_proxy::EnvoyProxySpec;
 use gateway_api::envoy_proxy::profile::ProxyProfile;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawObject;
+use gateway_ir::destination::BackendCluster;
+use gateway_ir::traffic::circuit_breaker::CircuitBreaker;
 use gateway_ir::xds::Xds;
 use serde_json::Value;
 
 use super::cluster_readers;
 use super::expected_cluster::ROUTE_KINDS;
-use super::fleet::LeanSharing;
+use super::fleet::{Fleet, LeanSharing};
 use super::fleet_gateway::FleetGateway;
 use crate::engine::view::TrackedResources;
+
+/// The default limits of a shared cluster: those of 1,024 rules with their own. They don't follow the number of rules,
+/// since a new Route would then replace the cluster of its neighbors.
+const SHARED_LIMIT: u32 = 1024 * 1024;
+
+/// Gives a cluster that `fleet` shares by its profile the limits for many rules, unless a policy sets a circuit breaker.
+pub(crate) fn raise_default_limits(fleet: &Fleet, cluster: &mut BackendCluster) {
+    if fleet.gateways.iter().all(|gateway| gateway.lean_sharing.is_none()) {
+        return;
+    }
+    let traffic = cluster.traffic.get_or_insert_default();
+    traffic.circuit_breaker.get_or_insert_with(|| CircuitBreaker {
+        max_connections: Some(SHARED_LIMIT),
+        max_pending_requests: Some(SHARED_LIMIT),
+        max_parallel_requests: Some(SHARED_LIMIT),
+        max_parallel_retries: Some(SHARED_LIMIT),
+        ..CircuitBreaker::default()
+    });
+}
 
 /// How the Gateway `member` shares clusters by its profile, given the `frame` of its fleet; `None` if it doesn't.
 pub(super) fn sharing(

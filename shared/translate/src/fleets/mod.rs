@@ -9,7 +9,7 @@ pub(super) mod fleet_gateway;
 pub(super) mod infra;
 mod invalid_settings;
 mod labels;
-mod lean;
+pub(crate) mod lean;
 pub(super) mod proxy_service;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -387,3 +387,32 @@ fn rule_keeps_its_cluster_only_if_a_header_value_reads_the_cluster() {
         }
     }
 }
+
+/// A limit on the Service `cart`.
+const ON_CART: &str = "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: BackendTrafficPolicy
+metadata: {name: cart, namespace: shop}
+spec:
+  targetRefs: [{group: '', kind: Service, name: cart}]
+  mergeType: StrategicMerge
+  circuitBreaker: {maxConnections: 2}";
+
+#[test]
+fn shared_cluster_has_limits_for_many_rules_unless_a_policy_or_merge_backends_decides() {
+    let raised = "maxConnections: 1048576, maxPendingRequests: 1048576, maxRequests: 1048576, maxRetries: 1048576";
+    for (object, limits) in [
+        (String::new(), raised),
+        (policy("BackendTrafficPolicy", "edge", "tcpKeepalive: {}"), raised),
+        (
+            ON_CART.replace("circuitBreaker: {maxConnections: 2}", "tcpKeepalive: {}"),
+            raised,
+        ),
+        (ON_CART.to_owned(), "maxConnections: 2"),
+        (class_with_proxy("", "mergeBackends: {}"), "maxConnections: null"),
+    ] {
+        let expected = format!("circuitBreakers: {{thresholds: [{{{limits}}}]}}");
+        two_routes(LEAN, &[&object])
+            .proxy(EDGE)
+            .expect_cluster(SHARED, &expected);
+    }
+}
