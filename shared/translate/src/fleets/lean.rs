@@ -56,32 +56,17 @@ pub(super) fn sharing(
 
     let mut names = ClusterNames::default();
     if let Some(proxy) = envoy_proxy {
-        let spec = serde_json::to_value(&proxy.spec).ok()?;
-        if names_statistics(&proxy.spec) || logs_cluster_as_route(&spec) {
-            return None;
-        }
-        names.add_value(&spec);
+        names.add_envoy_proxy(&proxy.spec);
     }
     for policy in &frame.envoy_patch_policies {
-        names.add_value(&serde_json::to_value(&policy.json_patches).ok()?);
+        names.add_patches(&serde_json::to_value(&policy.json_patches).ok()?);
     }
-    if names.has_pattern {
+    if names.covers_all {
         return None;
     }
-
-    // Only complete names apply here, so that the owner of one route can't end sharing for all.
     let gateway = member.gateway.key();
     for policy in view.extension_policies() {
-        let mut in_policy = ClusterNames::default();
-        in_policy.add_value(&policy.spec);
-        in_policy.add_scripts(view, policy);
-        // A route that stops sharing loses the policy on its backend, so other namespaces have no say.
-        let namespace = &policy.id.key.namespace;
-        for route in in_policy.routes {
-            if *namespace == route.namespace || *namespace == gateway.namespace {
-                names.routes.insert(route);
-            }
-        }
+        names.routes.extend(routes_named_by(view, policy, &gateway));
     }
 
     let mut except_listeners = BTreeSet::new();
@@ -96,6 +81,24 @@ pub(super) fn sharing(
     })
 }
 
+/// The routes of `gateway` that keep their clusters for an EnvoyExtensionPolicy. Only complete names apply, so that the
+/// owner of one route can't end sharing for all.
+pub(crate) fn routes_named_by(
+    view: &TrackedResources<'_>,
+    policy: &RawObject,
+    gateway: &ObjectKey,
+) -> BTreeSet<ObjectKey> {
+    let mut names = ClusterNames::default();
+    names.add_value(&policy.spec);
+    names.add_scripts(view, policy);
+    // A route that stops sharing loses the policy on its backend, so other namespaces have no say.
+    let namespace = &policy.id.key.namespace;
+    names
+        .routes
+        .retain(|route| *namespace == route.namespace || *namespace == gateway.namespace);
+    names.routes
+}
+
 /// Whether `clusterStatName` is set, whose pattern describes a rule.
 fn names_statistics(spec: &EnvoyProxySpec) -> bool {
     let metrics = spec.telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
@@ -103,25 +106,49 @@ fn names_statistics(spec: &EnvoyProxySpec) -> bool {
     pattern.is_some_and(|pattern| !pattern.is_empty())
 }
 
-/// Whether an access log format has only the cluster's name or metadata to identify the route.
-fn logs_cluster_as_route(spec: &Value) -> bool {
-    let settings = spec.pointer("/telemetry/accessLog/settings").and_then(Value::as_array);
-    settings.into_iter().flatten().any(|setting| {
-        let format = setting.get("format").map(Value::to_string).unwrap_or_default();
-        cluster_readers::in_format(&format) && !format.contains("%ROUTE_NAME")
-    })
+/// Whether the access logs or the tracing in the `spec` of an EnvoyProxy would change with shared clusters.
+fn telemetry_reads_cluster(spec: &Value) -> bool {
+    let text_at = |value: &Value, path| value.pointer(path).map(Value::to_string).unwrap_or_default();
+    let logs = spec.pointer("/telemetry/accessLog/settings").and_then(Value::as_array);
+    for log in logs.into_iter().flatten() {
+        if cluster_readers::in_log_format(&text_at(log, "/format"))
+            || cluster_readers::in_expression(&text_at(log, "/matches"))
+        {
+            return true;
+        }
+    }
+    cluster_readers::in_format(&text_at(spec, "/telemetry/tracing"))
 }
 
-/// The names of rules' clusters that were found in texts.
+/// The clusters of rules that objects refer to.
 #[derive(Default)]
-struct ClusterNames {
-    /// Their routes.
+pub(crate) struct ClusterNames {
+    /// The routes of those that are named.
     routes: BTreeSet<ObjectKey>,
-    /// Whether a text has only the start of a name, and so may mean any route.
-    has_pattern: bool,
+    /// Whether any route may be meant: a text has only the start of a name, or reads the cluster of each request.
+    covers_all: bool,
 }
 
 impl ClusterNames {
+    /// Whether `route` has to keep its own clusters.
+    pub(crate) fn covers(&self, route: &ObjectKey) -> bool {
+        self.covers_all || self.routes.contains(route)
+    }
+
+    pub(crate) fn add_envoy_proxy(&mut self, spec: &EnvoyProxySpec) {
+        let document = serde_json::to_value(spec).unwrap_or_default();
+        self.covers_all |= names_statistics(spec) || telemetry_reads_cluster(&document);
+        self.add_value(&document);
+    }
+
+    /// Adds the `jsonPatches` of an EnvoyPatchPolicy.
+    pub(crate) fn add_patches(&mut self, patches: &Value) {
+        for patch in patches.as_array().into_iter().flatten() {
+            self.covers_all |= cluster_readers::in_log_format(&patch.to_string());
+            self.add_value(patch);
+        }
+    }
+
     fn add_value(&mut self, value: &Value) {
         match value {
             Value::String(text) => self.add_text(text),
@@ -147,7 +174,7 @@ impl ClusterNames {
                     Some(route) => {
                         self.routes.insert(route);
                     }
-                    None => self.has_pattern = true,
+                    None => self.covers_all = true,
                 }
             }
         }

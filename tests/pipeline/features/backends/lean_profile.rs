@@ -416,3 +416,35 @@ fn shared_cluster_has_limits_for_many_rules_unless_a_policy_or_merge_backends_de
             .expect_cluster(SHARED, &expected);
     }
 }
+
+#[test]
+fn log_filter_or_tracing_that_reads_the_cluster_ends_sharing() {
+    let filter = |cel: &str| {
+        let log = format!("{{matches: [\"{cel}\"], sinks: [{{type: File, file: {{path: /dev/stdout}}}}]}}");
+        class_with_proxy("", &format!("telemetry: {{accessLog: {{settings: [{log}]}}}}"))
+    };
+    let tracing = |settings: &str| {
+        let provider = "provider: {type: OpenTelemetry, host: otel.test, port: 4317}";
+        class_with_proxy("", &format!("telemetry: {{tracing: {{{provider}, {settings}}}}}"))
+    };
+    let tags = "tags: {owner: '%CLUSTER_METADATA(envoy-gateway:resources)%'}";
+    let of_route = policy(
+        "BackendTrafficPolicy",
+        "one",
+        &format!("telemetry: {{tracing: {{{tags}}}}}"),
+    );
+    for (object, expected) in [
+        (filter("'a' in xds.cluster_metadata.filter_metadata"), &[ONE, TWO][..]),
+        (filter("xds['cluster_name'].contains('/one/')"), &[ONE, TWO]),
+        (filter("xds.route_name.contains('/one/')"), &[SHARED]),
+        (tracing(tags), &[ONE, TWO]),
+        (
+            tracing("spanName: {client: '%UPSTREAM_CLUSTER%', server: a}"),
+            &[ONE, TWO],
+        ),
+        (tracing("tags: {route: '%ROUTE_NAME%'}"), &[SHARED]),
+        (of_route, &[ONE, SHARED]),
+    ] {
+        assert_eq!(clusters(&two_routes(LEAN, &[&object]), EDGE), expected, "{object}");
+    }
+}

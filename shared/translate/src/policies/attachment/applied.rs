@@ -14,6 +14,7 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::SecurityFeatures;
 use gateway_ir::traffic::ClusterTrafficFeatures;
 
+use crate::fleets::cluster_readers;
 use crate::policies::attachment::decision::reason;
 use crate::policies::attachment::spec::ParsedSpec;
 use crate::policies::backend_traffic::effect::{BackendTraffic, is_route_only_fault};
@@ -137,11 +138,14 @@ impl AppliedPolicy {
             .collect()
     }
 
-    /// Whether an authorization rule or a header value may read the cluster's name or metadata. Any `xds` in an
+    /// Whether one of its settings may read the cluster's name or metadata. Any `xds` in an
     /// authorization rule counts, because an expression can compute the attribute's name.
     pub(crate) fn may_read_cluster(&self) -> bool {
         if let Some(PolicySettings::Traffic(traffic)) = &self.effect {
-            return traffic.has_header_from_cluster();
+            return traffic.reads_cluster();
+        }
+        if let Some(PolicySettings::Extension(features)) = &self.effect {
+            return features.ext_procs.iter().any(cluster_readers::in_processor);
         }
         self.authorization_expressions().iter().any(|cel| cel.contains("xds"))
     }

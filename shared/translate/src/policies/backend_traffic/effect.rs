@@ -66,8 +66,11 @@ impl BackendTraffic {
         self.use_client_protocol == Some(true)
     }
 
-    /// Whether a header of a custom response reads the cluster's name or metadata.
-    pub(in crate::policies) fn has_header_from_cluster(&self) -> bool {
+    /// Whether its tracing or a header of a custom response reads the cluster's name or metadata.
+    pub(in crate::policies) fn reads_cluster(&self) -> bool {
+        if cluster_readers::in_tracing(&self.features) {
+            return true;
+        }
         let Some(response_override) = &self.features.response_override else {
             return false;
         };
