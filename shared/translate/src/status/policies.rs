@@ -63,10 +63,16 @@ fn by_decider<'t>(
         }
     }
 
-    // There, the decisions of the routes that don't use the shared cluster are left out.
+    // There, a route that doesn't use the shared cluster is at most a warning. Elsewhere it is a fault.
     recorded_decisions(translation, policy).filter(move |(_, decision)| {
-        let is_not_merged = decision.faults.iter().any(|fault| fault.reason == reason::NOT_MERGED);
-        !(is_not_merged && accepted_at.contains(&&decision.ancestor))
+        let left_out = if accepted_at.contains(&&decision.ancestor) {
+            &decision.faults
+        } else {
+            &decision.warnings
+        };
+        left_out
+            .iter()
+            .all(|diagnostic| diagnostic.reason != reason::NOT_MERGED)
     })
 }
 

@@ -448,3 +448,56 @@ fn log_filter_or_tracing_that_reads_the_cluster_ends_sharing() {
         assert_eq!(clusters(&two_routes(LEAN, &[&object]), EDGE), expected, "{object}");
     }
 }
+
+#[test]
+fn policy_on_a_service_names_the_object_that_ends_sharing_for_all_or_some_routes() {
+    let limit = |target| policy("BackendTrafficPolicy", target, "circuitBreaker: {maxConnections: 9}");
+    let trailers = policy("ClientTrafficPolicy", "edge", "http1: {enableTrailers: true}");
+    let stat_name = class_with_proxy("", "telemetry: {metrics: {clusterStatName: '%ROUTE_NAME%'}}");
+    let script = policy(
+        "EnvoyExtensionPolicy",
+        "none",
+        &format!("lua: [{{type: Inline, inline: '-- {ONE}'}}]"),
+    );
+    let split = http_route(
+        "one",
+        "  rules: [{backendRefs: [{name: cart, port: 80}, {name: stock, port: 80}]}]",
+    );
+    for (object, condition, cause) in [
+        (limit("edge"), "Accepted", "BackendTrafficPolicy infra/edge"),
+        (trailers, "Accepted", "ClientTrafficPolicy infra/edge"),
+        (stat_name, "Accepted", "EnvoyProxy infra/proxy"),
+        (class_with_proxy("", "mergeGateways: true"), "Accepted", "mergeGateways"),
+        (
+            class_with_proxy("LeanStatistics", ""),
+            "Accepted",
+            "EnvoyProxy infra/proxy",
+        ),
+        (limit("one"), "Warning", "BackendTrafficPolicy shop/one"),
+        (
+            denying("one", &["xds.cluster_name == 'a'"]),
+            "Warning",
+            "SecurityPolicy shop/one",
+        ),
+        (cluster_patch(ONE), "Warning", "EnvoyPatchPolicy infra/edge"),
+        (script, "Warning", "EnvoyExtensionPolicy shop/none"),
+        (split, "Warning", "spec.rules[0] of HTTPRoute shop/one"),
+    ] {
+        let mut pipeline = two_routes(LEAN, &[ON_CART]);
+        let before = pipeline.status("BackendTrafficPolicy", "shop/cart");
+        pipeline.write("pushed.yaml", &[&object]);
+
+        let status = pipeline.status("BackendTrafficPolicy", "shop/cart");
+        let conditions = status["ancestors"][0]["conditions"].as_array().unwrap();
+        let found: Vec<_> = conditions
+            .iter()
+            .filter(|found| found["reason"] == "NotMerged")
+            .collect();
+        assert_eq!(found.len(), 1, "{object}: {status}");
+        assert_eq!(found[0]["type"], condition, "{status}");
+        assert!(found[0]["message"].to_string().contains(cause), "{status}");
+
+        pipeline.remove("pushed.yaml");
+        assert_eq!(pipeline.status("BackendTrafficPolicy", "shop/cart"), before);
+    }
+}

@@ -9,6 +9,7 @@ pub(crate) mod grpc_health_check;
 pub(crate) mod of_backend;
 pub mod of_listener;
 pub mod of_route;
+pub(crate) mod own_cluster;
 mod route_decisions;
 mod rule_backends;
 pub(super) mod source;

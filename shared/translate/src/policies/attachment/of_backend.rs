@@ -1,12 +1,17 @@
 //! BackendTrafficPolicies and the backends of a route: policies on a Service, ServiceImport or Backend, which apply to
 //! its shared cluster (`mergeBackends`), and the backends that can't use a policy's `http3` or gRPC health check.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
+use gateway_api::envoy_proxy::profile::ProfileChoice;
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{PolicyTarget, RawKind, RawObject, TargetKind};
-use gateway_ir::destination::{BackendCluster, DestinationSetting};
+use gateway_ir::destination::{BackendCluster, DestinationSetting, RouteDestination};
 use gateway_ir::metadata::ResourceMetadata;
+use gateway_ir::route::http::HttpRoute;
 use serde_json::Value;
 
 use crate::decision::{Layer4Route, ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome};
@@ -19,7 +24,7 @@ use crate::policies::attachment::decision::{PolicyDecision, reason};
 use crate::policies::attachment::rule_backends::{forwarding_route, shared_backends};
 use crate::policies::attachment::source::PolicyContext;
 use crate::policies::attachment::spec::fault;
-use crate::policies::attachment::{deprecated, grpc_health_check};
+use crate::policies::attachment::{deprecated, grpc_health_check, own_cluster};
 use crate::policies::backend_traffic::effect::{ROUTE_FIELDS, is_route_only_fault};
 
 const KIND: RawKind = RawKind::BackendTrafficPolicy;
@@ -131,7 +136,7 @@ fn decisions_under_parent(view: &TrackedResources<'_>, parent: &ParentDecision, 
         for backend in used_backends(listener) {
             if !seen.contains(&(backend.object, backend.is_shared)) {
                 seen.push((backend.object, backend.is_shared));
-                decisions.extend(backend_decisions(view, gateway, &backend, is_http));
+                decisions.extend(backend_decisions(view, gateway, listener, &backend, is_http));
             }
         }
         if is_http {
@@ -173,25 +178,32 @@ fn used_backends(listener: &ListenerDecision) -> impl Iterator<Item = UsedBacken
 
 /// The backends of a route at one listener that are in the route's own clusters.
 fn own_settings(listener: &ListenerDecision) -> impl Iterator<Item = &DestinationSetting> {
+    let (routes, layer4_destination) = served_routes(listener);
+    let destinations = routes.iter().filter_map(|route| route.destination.as_ref());
+    destinations
+        .chain(layer4_destination)
+        .flat_map(|destination| &destination.settings)
+}
+
+/// The HTTP routes at one listener, and the destination of a TCP, TLS or UDP route.
+fn served_routes(listener: &ListenerDecision) -> (&[Arc<HttpRoute>], Option<&Arc<RouteDestination>>) {
     let (routes, layer4) = match &listener.outcome {
         ListenerOutcome::Attached { routes, layer4, .. } => (routes.as_slice(), layer4.as_ref()),
         _ => (&[][..], None),
     };
-    let http_destinations = routes.iter().filter_map(|route| route.destination.as_ref());
     let layer4_destination = match layer4 {
         Some(Layer4Route::Tcp(route)) => route.destination.as_ref(),
         Some(Layer4Route::Udp(route)) => route.destination.as_ref(),
         None => None,
     };
-    http_destinations
-        .chain(layer4_destination)
-        .flat_map(|destination| &destination.settings)
+    (routes, layer4_destination)
 }
 
 /// The decision for each policy on a backend.
 fn backend_decisions(
     view: &TrackedResources<'_>,
     gateway: &GatewayContext,
+    listener: &ListenerDecision,
     backend: &UsedBackend<'_>,
     is_http: bool,
 ) -> Vec<PolicyDecision> {
@@ -211,9 +223,101 @@ fn backend_decisions(
             Some(refusal) => decision.faults.push(refusal),
             None => decide_winning_policy(view, gateway, policy, backend, is_http, &mut decision),
         }
-        decisions.push(decision);
+        if decision.faults.is_empty() && !backend.is_shared {
+            decisions.extend(not_merged_decisions(view, gateway, listener, backend, decision));
+        } else {
+            decisions.push(decision);
+        }
     }
     decisions
+}
+
+/// The decisions for a valid policy whose `backend` is in a route's own cluster. The status has the one with the fault
+/// if no route of the Gateway shares the cluster, and otherwise the one with the warning.
+fn not_merged_decisions(
+    view: &TrackedResources<'_>,
+    gateway: &GatewayContext,
+    listener: &ListenerDecision,
+    backend: &UsedBackend<'_>,
+    accepted: PolicyDecision,
+) -> Vec<PolicyDecision> {
+    let diagnostic = |detail: String| {
+        let backend = display_name(backend.object);
+        let message = format!("the policy doesn't apply to routes that have their own cluster for {backend}{detail}");
+        Diagnostic::new(FieldPath::root(), reason::NOT_MERGED, message)
+    };
+    if !own_cluster::is_lean(view, gateway) {
+        let faults = vec![diagnostic(merge_backends_advice(view, gateway))];
+        return vec![PolicyDecision { faults, ..accepted }];
+    }
+
+    let mut faults = Vec::new();
+    for cause in lean_causes(view, gateway, listener, backend.object) {
+        faults.push(diagnostic(format!(
+            ", which they have because {cause}: change that, or repeat the settings in a policy on those routes"
+        )));
+    }
+    let warning = PolicyDecision {
+        is_partial: true,
+        warnings: faults.clone(),
+        ..accepted.clone()
+    };
+    vec![PolicyDecision { faults, ..accepted }, warning]
+}
+
+/// The end of the message for a `gateway` that doesn't share clusters by its profile.
+fn merge_backends_advice(view: &TrackedResources<'_>, gateway: &GatewayContext) -> String {
+    let advice = "remove cluster settings from the routes and listeners";
+    let proxy_name = own_cluster::envoy_proxy_name(gateway);
+    if gateway.merge_backends.is_some() {
+        return format!(": check that mergeBackends of {proxy_name} selects the backend, and {advice}");
+    }
+    let proxy = gateway.envoy_proxy.as_deref();
+    let owner = match proxy.and_then(ProfileChoice::annotated) {
+        Some(_) => &proxy_name,
+        None => "the installation",
+    };
+    format!(
+        ", and {owner} has the profile {}, which shares none: set mergeBackends in the EnvoyProxy of {}, and {advice}",
+        view.profile(proxy),
+        gateway.parent()
+    )
+}
+
+/// Why the rules of a route have their own clusters for `backend` at `listener`. There is at least one cause.
+fn lean_causes(
+    view: &TrackedResources<'_>,
+    gateway: &GatewayContext,
+    listener: &ListenerDecision,
+    backend: &ResourceMetadata,
+) -> BTreeSet<String> {
+    let (routes, layer4_destination) = served_routes(listener);
+    let mut causes = BTreeSet::new();
+    let mut seen = BTreeSet::new();
+    for route in routes {
+        if let Some(destination) = &route.destination
+            && seen.insert(&destination.name)
+            && destination
+                .settings
+                .iter()
+                .any(|setting| setting.metadata.as_deref() == Some(backend))
+        {
+            causes.extend(own_cluster::cause(view, gateway, listener, route));
+        }
+    }
+    if let Some(route) = layer4_destination.and_then(|destination| destination.metadata.as_deref()) {
+        causes.insert(format!(
+            "{} shares clusters only with mergeBackends",
+            display_name(route)
+        ));
+    }
+    if causes.is_empty() {
+        causes.insert(format!(
+            "the profile Lean can't share it at the listener {}",
+            listener.ir_name
+        ));
+    }
+    causes
 }
 
 /// Completes the `decision` for the oldest policy on a backend, with its faults or else its warnings.
@@ -231,14 +335,6 @@ fn decide_winning_policy(
         return;
     }
     if !backend.is_shared {
-        let message = format!(
-            "the policy doesn't apply to routes that have their own cluster for {}: set mergeBackends in the \
-             EnvoyProxy of {}, and remove cluster settings from the routes and listeners",
-            display_name(backend.object),
-            gateway.parent()
-        );
-        let fault = Diagnostic::new(FieldPath::root(), reason::NOT_MERGED, message);
-        decision.faults.push(fault);
         return;
     }
 

@@ -11,16 +11,14 @@ use gateway_api::kubernetes::service_import::ServiceImport;
 use gateway_api::raw_object::RawKind;
 use gateway_ir::destination::{BackendCluster, BackendClusterRef, DestinationSetting, RouteDestination};
 use gateway_ir::route::http::HttpRoute;
-use gateway_ir::traffic::ClusterTrafficFeatures;
 use serde_json::Value;
 
 use crate::backends::BackendTarget;
 use crate::backends::references::kind;
-use crate::fleets::cluster_readers;
 use crate::fleets::expected_cluster::{ExpectedCluster, expected_cluster};
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::policies::attachment::applied::AppliedPolicy;
-use crate::policies::attachment::{grpc_health_check, of_backend};
+use crate::policies::attachment::{grpc_health_check, of_backend, own_cluster};
 use crate::routes::scope::RouteScope;
 
 /// A rule's destination when its clusters are shared.
@@ -229,31 +227,7 @@ pub(crate) fn differs_from_lean_cluster(
     routes: &[HttpRoute],
     policies: &[Arc<AppliedPolicy>],
 ) -> bool {
-    if routes.iter().any(cluster_readers::in_route) || policies.iter().any(|applied| applied.may_read_cluster()) {
-        return true;
-    }
-    if let Some(sharing) = &gateway.lean_sharing
-        && sharing.except_listeners.contains(&*listener.ir_name)
-    {
-        return true;
-    }
-    if let Some(http1) = &listener.http1
-        && (http1.enable_trailers || http1.preserve_header_case || http1.http10.is_some())
-    {
-        return true;
-    }
-
-    let settings_of = |policy: Option<&Arc<AppliedPolicy>>| match policy {
-        Some(policy) => policy.shareable_settings(),
-        None => Some(ClusterTrafficFeatures::default()),
-    };
-    let Some(shared) = settings_of(gateway.traffic.as_ref().map(|inherited| &inherited.applied)) else {
-        return true;
-    };
-    let of_rule = policies
-        .iter()
-        .find(|applied| applied.policy.kind == RawKind::BackendTrafficPolicy);
-    settings_of(of_rule) != Some(shared)
+    own_cluster::sharing_obstacle(gateway, listener, routes, policies).is_some()
 }
 
 #[cfg(test)]
