@@ -10,6 +10,7 @@ mod platform;
 pub mod running;
 pub mod server;
 mod sizing;
+mod terminations;
 mod upgrade;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
@@ -122,6 +123,7 @@ const HEALTH: &[Checker] = &[
     running::roles,
     authorities::check,
     running::agents,
+    terminations::check,
     running::leader,
     running::certificates,
     running::webhooks,

@@ -168,6 +168,7 @@ fn health_check_failures_are_listed_in_causal_order() {
     };
     let running = InstallationHealth {
         authorities: None,
+        terminations: Ok(Vec::new()),
         rollout: Ok(Some(RolloutProgress::Ready("1 of 1 replicas ready".to_owned()))),
         leader: Ok(Some(Leader {
             holder: "envoy-gateway-x_1".to_owned(),
@@ -993,6 +994,7 @@ fn running_agent_with_hidden(kind: InstallKind) -> ClusterState {
         leader: Ok(None),
         certificates: Vec::new(),
         authorities: None,
+        terminations: Ok(Vec::new()),
         agent_version: Ok(ComponentVersions::default()),
         proxies: Err("not queried".to_owned()),
         now: 0,

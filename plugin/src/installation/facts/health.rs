@@ -15,6 +15,7 @@ use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
 
 use super::authorities::InstalledAuthorities;
+use super::terminations::{self, AgentTermination};
 use crate::cluster::Cluster;
 use crate::installation::live;
 use crate::installation::objects::{CONTROL_PLANE_SELECTOR, LEASE};
@@ -29,6 +30,8 @@ pub type ValueOrReason<T> = Result<T, String>;
 pub struct InstallationHealth {
     /// The rollout progress of the agent's Deployment; `None` if it doesn't exist.
     pub rollout: ValueOrReason<Option<RolloutProgress>>,
+    /// The agents that stopped recently.
+    pub terminations: ValueOrReason<Vec<AgentTermination>>,
     /// The leader; `None` if there is no Lease.
     pub leader: ValueOrReason<Option<Leader>>,
     /// How long the certificate of each Secret is valid; `None` where there is none.
@@ -66,6 +69,7 @@ impl InstallationHealth {
         }
         Self {
             rollout: agent_rollout(cluster, namespace).await.map_err(why),
+            terminations: recent_terminations(cluster, namespace, now).await.map_err(why),
             leader: leader(cluster, namespace).await.map_err(why),
             certificates,
             authorities: Some(InstalledAuthorities::gather(cluster, namespace).await),
@@ -83,6 +87,17 @@ fn why(failure: Failure) -> String {
 async fn agent_pods(cluster: &Cluster, namespace: &str) -> Result<Vec<Pod>, Failure> {
     let request = live::list_typed(&cluster.client, namespace, CONTROL_PLANE_SELECTOR);
     cluster.request("list pods", request).await
+}
+
+async fn recent_terminations(cluster: &Cluster, namespace: &str, now: i64) -> Result<Vec<AgentTermination>, Failure> {
+    let pods = agent_pods(cluster, namespace).await?;
+    if terminations::recent(&pods, &[], now).is_empty() {
+        return Ok(Vec::new());
+    }
+    // Without the Events, a failed probe is reported by its exit code.
+    let request = live::list_typed(&cluster.client, namespace, "");
+    let events = cluster.request("list events", request).await.unwrap_or_default();
+    Ok(terminations::recent(&pods, &events, now))
 }
 
 async fn agent_rollout(cluster: &Cluster, namespace: &str) -> Result<Option<RolloutProgress>, Failure> {

@@ -31,6 +31,7 @@ pub mod health;
 pub mod manager;
 pub mod ownership;
 pub mod permissions;
+pub mod terminations;
 
 /// The gathered cluster state.
 #[derive(Clone, Debug, Default)]
