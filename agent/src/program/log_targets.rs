@@ -27,31 +27,31 @@ const TARGETS: &[(&str, &str)] = &[
 
 /// The filter `level`, and directives with the same effect on the targets that its modules have.
 pub(super) fn with_current_targets(level: &str) -> String {
-    let mut directives = Vec::new();
+    let mut inherited = Vec::new();
+    let mut exact = Vec::new();
     for directive in level.split(',') {
+        exact.push(directive.to_owned());
         let end = directive.find(['=', '[']).unwrap_or(directive.len());
-        directives.push(directive.split_at(end));
-    }
-    // The last directive for a target takes precedence, so a module has to follow its parent.
-    directives.sort_by_key(|(target, _)| target.matches("::").count());
-
-    let mut current = Vec::new();
-    for (target, setting) in directives {
-        current.push(format!("{target}{setting}"));
+        let (target, setting) = directive.split_at(end);
         let Some(named) = target.trim_start().strip_prefix("gateway_agent::") else {
             continue;
         };
         for (module, moved) in TARGETS {
-            if module.starts_with(named) {
-                current.push(format!("{moved}{setting}"));
-            } else if let Some(below) = named.strip_prefix(module)
-                && below.starts_with("::")
+            if let Some(below) = named.strip_prefix(module)
+                && (below.is_empty() || below.starts_with("::"))
             {
-                current.push(format!("{moved}{below}{setting}"));
+                exact.push(format!("{moved}{below}{setting}"));
+            } else if module.starts_with(named) {
+                inherited.push((named.len(), format!("{moved}{setting}")));
             }
         }
     }
-    current.join(",")
+
+    // The last directive for a target takes precedence, so those from its parents come first, the nearest last.
+    inherited.sort_by_key(|(length, _)| *length);
+    let mut directives: Vec<String> = inherited.into_iter().map(|(_, directive)| directive).collect();
+    directives.extend(exact);
+    directives.join(",")
 }
 
 #[cfg(test)]
@@ -65,5 +65,35 @@ mod tests {
             .split(',')
             .filter_map(|directive| directive.strip_prefix("gateway_agent_controller::host_ports="));
         assert_eq!(of_ports.collect::<Vec<_>>(), ["debug", "off"]);
+    }
+
+    #[test]
+    fn later_level_takes_precedence_with_either_name_of_a_module() {
+        for level in [
+            "gateway_agent::xds=debug,gateway_agent_xds=off",
+            "gateway_agent_xds=debug,gateway_agent::xds=off",
+        ] {
+            assert!(
+                with_current_targets(level).ends_with("gateway_agent_xds=off"),
+                "{level}"
+            );
+        }
+    }
+
+    #[test]
+    fn every_target_is_a_module_of_the_agent() {
+        for (_, target) in TARGETS {
+            let mut names = target.split("::");
+            let folder = names
+                .next()
+                .unwrap()
+                .trim_start_matches("gateway_agent")
+                .trim_start_matches('_');
+            let mut path = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
+                .join(folder)
+                .join("src");
+            path.extend(names);
+            assert!(path.is_dir() || path.with_extension("rs").is_file(), "{target}");
+        }
     }
 }
