@@ -134,8 +134,15 @@ class DebianFile(Source):
     def check_system(self) -> None:
         require_platform("Linux x86_64")
         require_program("apt-cache")
-        listed = subprocess.run(["apt-cache", "show", self.package], capture_output=True, text=True)
-        if self.checksum not in listed.stdout:
+        # Ubuntu has its own builds under the same versions.
+        if platform.freedesktop_os_release().get("ID") != "debian":
+            raise Unavailable(f"{self.package} is pinned only for Debian")
+        name, _, version = self.package.partition("=")
+        # Unlike `show`, `madison` succeeds for an unknown package. `install` compares the checksum.
+        listed = subprocess.run(["apt-cache", "madison", name], capture_output=True, text=True)
+        if listed.returncode != 0:
+            raise InstallError(f"`apt-cache madison {name}` failed: {listed.stderr.strip()}")
+        if version not in listed.stdout.split():
             raise Unavailable(f"apt's package lists don't have Debian's {self.package}")
 
     def install(self, prefix: Path, program: str) -> None:
