@@ -68,10 +68,11 @@ fn last_exit(pod: &Pod, events: &[Event], now: i64) -> Option<AgentTermination> 
         .iter()
         .find(|container| container.name == gateway_install::NAME)?;
     // The container of a deleted pod is meant to stop.
-    let current = container
-        .state
-        .as_ref()
-        .filter(|_| pod.metadata.deletion_timestamp.is_none());
+    let current = if pod.metadata.deletion_timestamp.is_none() {
+        container.state.as_ref()
+    } else {
+        None
+    };
     let mut states = current.into_iter().chain(&container.last_state);
     let exit = states.find_map(|state| state.terminated.as_ref())?;
     let finished = exit.finished_at.as_ref().map(|time| time.0.as_second());
