@@ -86,7 +86,7 @@ impl fmt::Debug for PrivateBytes {
 
 impl Serialize for Bytes {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&STANDARD.encode(&self.0))
+        encode(&self.0, serializer)
     }
 }
 
@@ -95,7 +95,16 @@ impl Serialize for PrivateBytes {
         if self.as_slice() == REDACTED.as_bytes() {
             return serializer.serialize_str(REDACTED);
         }
-        serializer.serialize_str(&STANDARD.encode(&self.0))
+        encode(&self.0, serializer)
+    }
+}
+
+/// Writes base64 for a text format, and the bytes themselves for a serializer that only measures them.
+fn encode<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
+    if serializer.is_human_readable() {
+        serializer.serialize_str(&STANDARD.encode(bytes))
+    } else {
+        serializer.serialize_bytes(bytes)
     }
 }
 

@@ -18,12 +18,30 @@ const MAX_STEPS: u64 = 500_000;
 /// # Errors
 /// A message on what is wrong with it.
 pub(super) fn to_rust_syntax(expression: &str) -> Result<String, String> {
+    parse(expression).map(|parsed| parsed.rust)
+}
+
+/// An expression that RE2 accepts.
+pub(super) struct ParsedExpression {
+    rust: String,
+    /// An upper bound on its steps.
+    pub(super) steps: u64,
+    /// Whether it has a `|` outside all groups.
+    pub(super) has_alternatives: bool,
+}
+
+/// Parses `expression`.
+///
+/// # Errors
+/// A message on what is wrong with it.
+pub(super) fn parse(expression: &str) -> Result<ParsedExpression, String> {
     let parser = Re2Parser {
         rest: expression,
         group: Group::default(),
         outer_groups: Vec::new(),
         rust: String::with_capacity(2 * expression.len()),
         part_end: 0,
+        may_have_posix_class: true,
     };
     parser.read()
 }
@@ -47,6 +65,7 @@ struct Group {
     last: Option<Part>,
     /// Whether matching is case-insensitive.
     ignores_case: bool,
+    has_alternatives: bool,
 }
 
 impl Group {
@@ -72,6 +91,8 @@ struct Re2Parser<'e> {
     rust: String,
     /// Where the last part ends in `rust`. A repetition is inserted there, even if flags follow.
     part_end: usize,
+    /// False once a search for `:]` has failed. Repeating it would take quadratic time.
+    may_have_posix_class: bool,
 }
 
 impl<'e> Re2Parser<'e> {
@@ -98,7 +119,9 @@ impl<'e> Re2Parser<'e> {
 
     /// The text that was consumed since `self.rest` was `before`.
     fn consumed_since(&self, before: &'e str) -> &'e str {
-        before.strip_suffix(self.rest).unwrap_or_default()
+        before
+            .get(..before.len().saturating_sub(self.rest.len()))
+            .unwrap_or_default()
     }
 
     fn next(&mut self) -> Option<char> {
@@ -112,7 +135,7 @@ impl<'e> Re2Parser<'e> {
         self.rest.chars().next()
     }
 
-    fn read(mut self) -> Result<String, String> {
+    fn read(mut self) -> Result<ParsedExpression, String> {
         let mut after_repetition = false;
         while let Some(next) = self.next() {
             let repetition = self.repetition(next);
@@ -136,7 +159,11 @@ impl<'e> Re2Parser<'e> {
         if self.group.steps > MAX_STEPS {
             return Err("it is too large for Envoy: use fewer repetitions".to_owned());
         }
-        Ok(self.rust)
+        Ok(ParsedExpression {
+            rust: self.rust,
+            steps: self.group.steps,
+            has_alternatives: self.group.has_alternatives,
+        })
     }
 
     /// Parses what begins with the character `first`, and isn't a repetition.
@@ -146,6 +173,7 @@ impl<'e> Re2Parser<'e> {
             ')' => self.end_group()?,
             '|' => {
                 self.rust.push('|');
+                self.group.has_alternatives = true;
                 self.group.close();
                 self.group.steps = self.group.steps.saturating_add(1);
             }
@@ -191,7 +219,11 @@ impl<'e> Re2Parser<'e> {
 
     /// Parses a counted repetition after `{`: `2}`, `2,}` or `2,5}`. Otherwise the brace is a literal.
     fn counted_repetition(&mut self) -> Option<(u64, Option<u64>)> {
-        let (inside, rest) = self.rest.split_once('}')?;
+        let after_counts = self
+            .rest
+            .trim_start_matches(|next: char| next.is_ascii_digit() || next == ',');
+        let (inside, _) = self.rest.split_at_checked(self.rest.len() - after_counts.len())?;
+        let rest = after_counts.strip_prefix('}')?;
         let (min, max) = match inside.split_once(',') {
             None => (count(inside)?, Some(count(inside)?)),
             Some((min, "")) => (count(min)?, None),
@@ -461,10 +493,11 @@ impl<'e> Re2Parser<'e> {
 
     /// Parses and writes one item of a class: a named class, a range or a character. Returns its steps.
     fn class_item(&mut self) -> Result<u64, String> {
-        if self.rest.starts_with("[:")
-            && let Some(opened) = self.take_until(":]")
-        {
-            return self.write_posix_class(opened.trim_start_matches("[:"));
+        if self.may_have_posix_class && self.rest.starts_with("[:") {
+            if let Some(opened) = self.take_until(":]") {
+                return self.write_posix_class(opened.trim_start_matches("[:"));
+            }
+            self.may_have_posix_class = false;
         }
 
         let before = self.rest;

@@ -14,7 +14,7 @@ const LARGEST_PROGRAM: usize = 64 << 20;
 ///
 /// Validation follows the RE2 parser in Envoy 1.39, with the limits of the fleet's bootstrap.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
+#[serde(try_from = "String")]
 pub struct RegularExpression(String);
 
 impl RegularExpression {
@@ -65,6 +65,26 @@ impl RegularExpression {
     pub fn as_str(&self) -> &str {
         &self.0
     }
+}
+
+/// An upper bound on the RE2 instructions of `expression`; its length if RE2 rejects it.
+pub fn program_size(expression: &str) -> u64 {
+    re2::parse(expression).map_or(expression.len() as u64, |parsed| parsed.steps)
+}
+
+/// A text that every whole match of `expression` begins with. It may be empty.
+pub fn literal_prefix(expression: &str) -> &str {
+    if !re2::parse(expression).is_ok_and(|parsed| !parsed.has_alternatives) {
+        return "";
+    }
+    let text = expression.strip_prefix('^').unwrap_or(expression);
+    let rest = text.trim_start_matches(|next: char| next.is_ascii_alphanumeric() || "/-_".contains(next));
+    // A repetition applies to the last character, even after flags or an empty quotation.
+    let may_repeat = ["*", "?", "{", "+", "(?", r"\Q"]
+        .iter()
+        .any(|start| rest.starts_with(start));
+    let length = (text.len() - rest.len()).saturating_sub(usize::from(may_repeat));
+    text.get(..length).unwrap_or_default()
 }
 
 /// Compiles an expression in Rust's syntax.
