@@ -52,10 +52,14 @@ const REDACTED_MAPS: &str = "annotations attributes config configuration filterc
                              resourceattributes tags userannotations volumeattributes";
 
 /// The annotations that translation or the plugin reads, and whose values are kept.
-pub(crate) const ANNOTATIONS: [&str; 3] = [
+pub(crate) const ANNOTATIONS: [&str; 7] = [
     "kubectl-gateway.io/proxy-profile",
     "service.kubernetes.io/topology-mode",
     "explain.kubectl-gateway.io/suppress",
+    "kubectl-gateway.io/max-route-size",
+    "kubectl-gateway.io/max-route-regex-size",
+    "kubectl-gateway.io/max-namespace-size",
+    "kubectl-gateway.io/max-namespace-regex-size",
 ];
 
 /// The fields of `metadata` that are kept as they are.

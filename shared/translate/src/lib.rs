@@ -9,6 +9,7 @@
 mod aliases;
 pub mod attachment;
 pub mod backends;
+pub mod budget;
 pub mod decision;
 pub mod engine;
 pub mod fleets;

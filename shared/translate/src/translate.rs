@@ -17,6 +17,11 @@ use gateway_resources::{LookupKey, LookupKind, Resources};
 use imbl::OrdMap;
 use rustc_hash::FxHashSet;
 
+use super::budget::admission::{self, Admission};
+use super::budget::cost::Cost;
+use super::budget::large_policies::LargePolicies;
+use super::budget::ledger::{Claim, Ledger};
+use super::budget::limits::Limits;
 use super::decision::{RouteFragment, RouteKind};
 use super::engine::assembly::{Assembly, ListenerSummary, RouteId};
 use super::engine::memo::Memo;
@@ -29,10 +34,6 @@ use super::listeners::grpc;
 use super::policies::attachment::applied::InheritedPolicy;
 use super::policies::client_traffic::default_host;
 use super::policies::security::geo_ip;
-use super::routes::http::request_route;
-use super::routes::tcp::tcp_route;
-use super::routes::tls::tls_route;
-use super::routes::udp::udp_route;
 
 /// The result of translating all objects. Cloning is cheap.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -125,6 +126,7 @@ pub struct TranslationCache {
     routes: Memo<RouteId, RouteFragment>,
     attachments: Attachments,
     assembly: Assembly,
+    ledger: Ledger,
     last: Translation,
 }
 
@@ -270,6 +272,11 @@ fn update_fleets(
         let mut reads = view.into_reads();
         add_plan_reads(plan, &mut reads);
 
+        for gateway in &plan.gateways {
+            if Limits::of_gateway(&cache.resources, gateway) != Limits::of_gateway(resources, gateway) {
+                changed.insert(LookupKey::new(LookupKind::Attachment, gateway.key()));
+            }
+        }
         cache.store_gateways(&mut fleet, changed);
         cache.store_fleet(fleet, &reads);
     }
@@ -333,15 +340,68 @@ fn update_routes(
     touched: &mut FxHashSet<Arc<str>>,
     cache: &mut TranslationCache,
 ) {
+    let mut ledger = std::mem::take(&mut cache.ledger);
     for id in stale_routes(changed, cache) {
+        ledger.release(&id);
         let view = TrackedResources::new(resources, &cache.attachments, config);
-        let fragment = route_fragment(&view, resources, &id);
-        let reads = view.into_reads();
-        match fragment {
-            Some(fragment) => cache.store_route(id, fragment, &reads, touched),
+        match admission::age_and_limits(&view, resources, &id) {
+            Some((created, limits)) => ledger.enqueue(id, created, limits),
             None => cache.remove_route(&id, touched),
         }
     }
+    let mut large_policies = LargePolicies::new();
+    ledger.settle(|id, room| {
+        let view = TrackedResources::new(resources, &cache.attachments, config);
+        view.swap_large_policies(&mut large_policies);
+        let Some(Admission { fragment, claim, .. }) = admission::admit(&view, resources, id, room) else {
+            return Claim::default();
+        };
+        view.swap_large_policies(&mut large_policies);
+        let reads = view.into_reads();
+        cache.store_route(id.clone(), fragment, &reads, touched);
+        claim
+    });
+    cache.ledger = ledger;
+}
+
+/// Whether the routes that differ in `after` add more than one namespace may have in `before`, with half as much again
+/// for stand-ins and allowances. Only one route is in memory at a time.
+pub fn grows_beyond_one_namespace(before: &Resources, after: &Resources, config: &Config) -> bool {
+    let mut limit = Limits::of(None).namespace;
+    for class in classes::decide(before, config).values() {
+        limit = limit.combine(Limits::of(Some(&class.class)).namespace, u64::max);
+    }
+    let routes = stale_routes(&before.changed_lookups(after), &TranslationCache::default());
+    let ceiling = cost_of_routes(before, config, &routes, None)
+        .plus(limit)
+        .plus(limit.divided_by::<2>());
+    !cost_of_routes(after, config, &routes, Some(ceiling)).fits(ceiling)
+}
+
+/// What `routes` would cost if there were no others. Counting stops above `ceiling`.
+fn cost_of_routes(resources: &Resources, config: &Config, routes: &[RouteId], ceiling: Option<Cost>) -> Cost {
+    let mut cache = TranslationCache::default();
+    let classes = classes::decide(resources, config);
+    update_fleets(resources, config, &classes, &mut FxHashSet::default(), &mut cache);
+    let view = || TrackedResources::new(resources, &cache.attachments, config);
+
+    let mut ledger = Ledger::default();
+    for id in routes {
+        if let Some((created, limits)) = admission::age_and_limits(&view(), resources, id) {
+            ledger.enqueue(id.clone(), created, limits);
+        }
+    }
+    let mut sum = Cost::ZERO;
+    ledger.settle(|id, room| {
+        if ceiling.is_none_or(|ceiling| sum.fits(ceiling))
+            && let Some(Admission { claim, cost, .. }) = admission::admit(&view(), resources, id, room)
+        {
+            sum = sum.plus(cost);
+            return claim;
+        }
+        Claim::default()
+    });
+    sum
 }
 
 /// The routes that made one of the `changed` look-ups or that changed themselves, sorted.
@@ -360,19 +420,6 @@ fn stale_routes(changed: &FxHashSet<LookupKey>, cache: &TranslationCache) -> Vec
     stale.sort_unstable();
     stale.dedup();
     stale
-}
-
-/// Translates one route; `None` if it doesn't exist.
-fn route_fragment(view: &TrackedResources<'_>, resources: &Resources, id: &RouteId) -> Option<RouteFragment> {
-    let RouteId { kind, key } = id;
-    let fragment = match kind {
-        RouteKind::Http => request_route(view, *kind, resources.http_routes().get(key)?),
-        RouteKind::Grpc => request_route(view, *kind, resources.grpc_routes().get(key)?),
-        RouteKind::Tls => tls_route(view, resources.tls_routes().get(key)?),
-        RouteKind::Tcp => tcp_route(view, resources.tcp_routes().get(key)?),
-        RouteKind::Udp => udp_route(view, resources.udp_routes().get(key)?),
-    };
-    Some(fragment)
 }
 
 /// Whether a listener that `fragment` is attached to keeps its routes in the order of their objects.

@@ -669,11 +669,17 @@ pub(crate) fn refused_class(context: &ExplainContext<'_>, class: &str) -> Findin
         return invalid_envoy_proxy(context, catalogue::CLASS_NOT_ACCEPTED, &proxy.key(), fault);
     }
 
+    let subject = context.subject("GatewayClass", &ObjectKey::new("", class));
     let cause = match decision.and_then(ClassDecision::refusal) {
+        Some(fault) if fault.path.to_string() != PATH => {
+            let finding = catalogue::CLASS_NOT_ACCEPTED.found(subject, fault.message);
+            return finding
+                .at(fault.path.to_string())
+                .fix("correct or remove the annotation");
+        }
         Some(fault) => fault.message,
         None => "it isn't accepted".to_owned(),
     };
-    let subject = context.subject("GatewayClass", &ObjectKey::new("", class));
     let finding = catalogue::CLASS_NOT_ACCEPTED.found(subject.clone(), cause).at(PATH);
 
     // The EnvoyProxy may exist but be referenced with the wrong group or kind.

@@ -19,6 +19,8 @@ use references::ResolvedBackend;
 pub use referrer::Referrer;
 pub use target::BackendTarget;
 
+use crate::budget::measure::measure;
+use crate::budget::meter::CostSource;
 use crate::decision::RouteFault;
 use crate::engine::view::TrackedResources;
 
@@ -36,7 +38,16 @@ pub fn resolve(
     if target.weight == Some(0) {
         return Ok(None);
     }
-    let tls = tls::tls(view, referrer, found, target.port)?;
+    // The IR of a route above its limit is discarded, so its certificates needn't be copied.
+    let is_refused = view.meter().is_exhausted();
+    let tls = if is_refused {
+        None
+    } else {
+        tls::tls(view, referrer, found, target.port)?
+    };
+    if let Some(tls) = &tls {
+        view.meter().charge_tls(tls);
+    }
     let setting = match found {
         ResolvedBackend::Service(service, port) => service::setting(view, referrer, service, port)?,
         ResolvedBackend::ServiceImport(import, port) => service_import::setting(view, referrer, import, port)?,
@@ -44,7 +55,11 @@ pub fn resolve(
             let setting = backend::setting(referrer, backend)?;
             match &backend.spec.kubernetes_service {
                 Some(service_ref) => kubernetes_service::setting(view, referrer, backend, service_ref, setting)?,
-                None => setting,
+                None => {
+                    view.meter()
+                        .charge(&CostSource::BackendEndpoints, measure(&setting.endpoints).per_route);
+                    setting
+                }
             }
         }
         ResolvedBackend::Extension(_) => DestinationSetting {

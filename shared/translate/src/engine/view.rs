@@ -1,7 +1,7 @@
 //! The only way translation code reads other objects. Every look-up is recorded as a dependency.
 
 use std::borrow::Cow;
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, RefCell, RefMut};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -29,7 +29,12 @@ use gateway_resources::fetch_requests::{Issuer, ModuleSource};
 use gateway_resources::{Kind, LookupKey, LookupKind, OWNER_LABELS, Resources, ServiceOwner};
 use rustc_hash::FxHashMap;
 
+use crate::budget::cost::Cost;
+use crate::budget::large_policies::{LargePolicies, PolicyUse, RecordedPolicy};
+use crate::budget::limits::Limits;
+use crate::budget::meter::Meter;
 use crate::fleets::fleet::GatewayContext;
+use crate::policies::attachment::applied::AppliedPolicy;
 use crate::policies::attachment::decision::PolicyDecision;
 
 /// The Gateways in our fleets, as routes see them.
@@ -49,6 +54,11 @@ pub struct TrackedResources<'a> {
     reads: RefCell<Vec<LookupKey>>,
     expires_at: Cell<Option<i64>>,
     decisions: RefCell<BTreeMap<RawId, Vec<PolicyDecision>>>,
+    meter: RefCell<Meter>,
+    large_policies: RefCell<LargePolicies>,
+    /// How many more bytes of Secrets and ConfigMaps may be read; `None` if that is unlimited.
+    data_left: Cell<Option<u64>>,
+    listener_policy_costs: RefCell<BTreeMap<Arc<str>, Cost>>,
 }
 
 impl<'a> TrackedResources<'a> {
@@ -61,6 +71,10 @@ impl<'a> TrackedResources<'a> {
             reads: RefCell::new(Vec::new()),
             expires_at: Cell::new(None),
             decisions: RefCell::new(BTreeMap::new()),
+            meter: RefCell::new(Meter::unlimited()),
+            large_policies: RefCell::new(LargePolicies::new()),
+            data_left: Cell::new(None),
+            listener_policy_costs: RefCell::new(BTreeMap::new()),
         }
     }
 
@@ -129,6 +143,88 @@ impl<'a> TrackedResources<'a> {
     /// Takes the recorded policy decisions, in policy order.
     pub(crate) fn take_decisions(&self) -> Vec<PolicyDecision> {
         self.decisions.take().into_values().flatten().collect()
+    }
+
+    /// The cost of the route being translated. Use it within one statement.
+    pub(crate) fn meter(&self) -> RefMut<'_, Meter> {
+        self.meter.borrow_mut()
+    }
+
+    /// The cost of the policies of `namespace` on the listeners of the fleet being translated.
+    pub(crate) fn listener_policy_cost(&self, namespace: &Arc<str>) -> RefMut<'_, Cost> {
+        RefMut::map(self.listener_policy_costs.borrow_mut(), |costs| {
+            costs.entry(Arc::clone(namespace)).or_default()
+        })
+    }
+
+    /// The limits of a Gateway's class. Not recorded as a look-up: a fleet depends on its class anyway, and other limits
+    /// count as a change of the Gateway's [`attachment`](Self::attachment).
+    pub(crate) fn limits(&self, gateway: &Gateway) -> Limits {
+        Limits::of_gateway(self.resources, gateway)
+    }
+
+    /// Runs `translate`, for which Secrets and ConfigMaps are missing once it has read `limit` bytes of them.
+    ///
+    /// # Errors
+    /// Its result, if that happened.
+    pub(crate) fn with_data_limit<T>(&self, limit: u64, translate: impl FnOnce() -> T) -> Result<T, T> {
+        let outer = self.data_left.replace(Some(limit));
+        let translated = translate();
+        match self.data_left.replace(outer) {
+            Some(0) => Err(translated),
+            _ => Ok(translated),
+        }
+    }
+
+    /// Counts the entries of a Secret or ConfigMap for [`Self::with_data_limit`].
+    fn may_read(&self, texts: &BTreeMap<String, String>, binary_sizes: impl Iterator<Item = usize>) -> bool {
+        let Some(left) = self.data_left.get() else {
+            return true;
+        };
+        let size: usize = texts
+            .iter()
+            .map(|(name, text)| name.len() + text.len())
+            .chain(binary_sizes)
+            .sum();
+        let left = left.saturating_sub(size as u64);
+        self.data_left.set(Some(left));
+        left > 0
+    }
+
+    /// Exchanges the view's large policies with `others`, to pass them from one route to the next.
+    pub(crate) fn swap_large_policies(&self, others: &mut LargePolicies) {
+        std::mem::swap(&mut *self.large_policies.borrow_mut(), others);
+    }
+
+    /// The result of `translate`, or that of an earlier route for the same `key`. Both record the same.
+    pub(crate) fn shared_policy(&self, key: PolicyUse, translate: impl FnOnce() -> AppliedPolicy) -> AppliedPolicy {
+        let known = self.large_policies.borrow().get(&key);
+        let RecordedPolicy {
+            applied,
+            reads,
+            decisions,
+        } = known.unwrap_or_else(|| self.record_policy(key, translate));
+        self.reads.borrow_mut().extend(reads);
+        for decision in decisions {
+            self.record_decision(decision);
+        }
+        applied
+    }
+
+    fn record_policy(&self, key: PolicyUse, translate: impl FnOnce() -> AppliedPolicy) -> RecordedPolicy {
+        let (reads, decisions) = (self.reads.take(), self.decisions.take());
+        let cost = self.meter().total();
+        let recorded = RecordedPolicy {
+            applied: translate(),
+            reads: self.reads.replace(reads),
+            decisions: self.take_decisions(),
+        };
+        self.decisions.replace(decisions);
+        // What its backends charged to this route can't be repeated for another.
+        if self.meter().total() == cost {
+            self.large_policies.borrow_mut().offer(key, &recorded);
+        }
+        recorded
     }
 
     fn record_lookup(&self, kind: LookupKind, key: &ObjectKey) {
@@ -212,12 +308,19 @@ impl<'a> TrackedResources<'a> {
 
     /// One Secret.
     pub fn secret(&self, key: &ObjectKey) -> Option<&'a Arc<Secret>> {
-        self.look_up(self.resources.secrets(), key)
+        let secret = self.look_up(self.resources.secrets(), key)?;
+        let binary = secret.data.iter().map(|(name, value)| name.len() + value.0.len());
+        self.may_read(&secret.string_data, binary).then_some(secret)
     }
 
     /// One ConfigMap.
     pub fn config_map(&self, key: &ObjectKey) -> Option<&'a Arc<ConfigMap>> {
-        self.look_up(self.resources.config_maps(), key)
+        let config_map = self.look_up(self.resources.config_maps(), key)?;
+        let binary = config_map
+            .binary_data
+            .iter()
+            .map(|(name, value)| name.len() + value.0.len());
+        self.may_read(&config_map.data, binary).then_some(config_map)
     }
 
     /// One ClusterTrustBundle.

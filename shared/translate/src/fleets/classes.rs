@@ -12,6 +12,7 @@ use gateway_resources::Resources;
 
 use super::envoy_proxy::{self, INVALID_PARAMETERS};
 use crate::backends::client_certificate;
+use crate::budget::limits;
 
 /// The finalizer that blocks deletion of a class while Gateways use it.
 pub const FINALIZER: &str = "gateway-exists-finalizer.gateway.networking.k8s.io";
@@ -43,6 +44,9 @@ impl ClassDecision {
     pub fn refusal(&self) -> Option<Diagnostic> {
         if let Some(fault) = &self.fault {
             return Some(fault.clone());
+        }
+        if let Some(fault) = limits::fault(&self.class, INVALID_PARAMETERS) {
+            return Some(fault);
         }
         let proxy = self.envoy_proxy.as_ref()?.key();
         let fault = self.part_fault.as_ref()?;

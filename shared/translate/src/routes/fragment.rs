@@ -7,6 +7,7 @@ use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::metadata::{ObjectKey, ObjectMeta};
 
 use crate::attachment::{AttachingRoute, parent_outcome};
+use crate::budget::copies::Copies;
 use crate::decision::{
     FaultCondition, ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFault, RouteFragment,
     RouteKind,
@@ -136,6 +137,7 @@ struct CachedRules<'a, T> {
     gateway: Option<&'a Arc<GatewayContext>>,
     routing: Routing,
     rules: TranslatedRules<T>,
+    copies: Copies,
 }
 
 /// What is wrong with a route's rules under one parent.
@@ -204,7 +206,8 @@ impl<'a, T> Attacher<'_, 'a, T> {
             self.place_on_group(gateway, routing, group, &mut found);
         }
 
-        if self.must_detach(&found, listeners) {
+        // A route above a limit stays attached, for its stand-in.
+        if self.must_detach(&found, listeners) && self.view.meter().is_within_limits() {
             detach_unusable(listeners);
         }
         found
@@ -220,11 +223,26 @@ impl<'a, T> Attacher<'_, 'a, T> {
     ) {
         let route = self.route;
         let place = self.place;
-        let Some(rules) = self.cached_rules(gateway, routing) else {
+        let view = self.view;
+        let Some(CachedRules { rules, copies, .. }) = self.cached_rules(gateway, routing) else {
             return;
         };
 
         let gateway = gateway.map(Arc::as_ref);
+        for listener in &*group {
+            copies.charge(&mut view.meter(), gateway, listener);
+        }
+        if !view.meter().permit_expansion() {
+            for listener in &mut *group {
+                listener.policies = Vec::new();
+            }
+            // The stand-in of a layer 4 route is made from its IR, which is cheap without policies.
+            if !route.kind.is_http() {
+                place(&rules.pieces, gateway, group);
+            }
+            return;
+        }
+
         let mut refusal = place(&rules.pieces, gateway, group);
         // Only the placed routes show whether a gRPC health check can work. Rules that it closes are placed again.
         if route.kind.is_http() && grpc_health_check::close_rules(group, gateway) {
@@ -250,12 +268,12 @@ impl<'a, T> Attacher<'_, 'a, T> {
         &mut self,
         gateway: Option<&'a Arc<GatewayContext>>,
         routing: Routing,
-    ) -> Option<&TranslatedRules<T>> {
+    ) -> Option<&mut CachedRules<'a, T>> {
         let is_match = |cached: &CachedRules<'a, T>| {
             cached.gateway.map(Arc::as_ptr) == gateway.map(Arc::as_ptr) && cached.routing == routing
         };
         if let Some(index) = self.cache.iter().position(is_match) {
-            return self.cache.get(index).map(|cached| &cached.rules);
+            return self.cache.get_mut(index);
         }
 
         let scope = RouteScope {
@@ -272,8 +290,9 @@ impl<'a, T> Attacher<'_, 'a, T> {
             gateway,
             routing,
             rules,
+            copies: Copies::new(self.route.kind, self.view.meter().take_rules()),
         });
-        self.cache.last().map(|cached| &cached.rules)
+        self.cache.last_mut()
     }
 
     /// Whether this is a GRPCRoute without a usable rule, which doesn't attach.

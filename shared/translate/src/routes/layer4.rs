@@ -11,12 +11,14 @@ use gateway_ir::destination::RouteDestination;
 use gateway_ir::metadata::ResourceMetadata;
 
 use crate::backends::BackendTarget;
+use crate::budget::measure::measure;
+use crate::budget::meter::CostSource;
 use crate::decision::{
     ClosedRule, FaultCondition, Layer4Route, ListenerDecision, ListenerOutcome, RouteFault, RouteKind,
 };
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::routes::fragment::TranslatedRules;
-use crate::routes::rules::destination::{Destination, destination};
+use crate::routes::rules::destination::{Destination, backend_cost, destination};
 use crate::routes::rules::shared_clusters::{self, SharedDestination};
 use crate::routes::scope::RouteScope;
 
@@ -47,12 +49,20 @@ pub fn forwarding<'r>(
     let mut clusters = Vec::new();
     let mut faults = Vec::new();
     let mut references: Vec<&BackendRef> = Vec::new();
+    scope
+        .view
+        .meter()
+        .charge_per_listener(&CostSource::Annotations, measure(metadata).per_route);
     for (rule, backend_refs) in rules.enumerate() {
         let scope = &scope.of_rule(rule);
         references.extend(backend_refs);
         for (index, reference) in backend_refs.iter().enumerate() {
             let target = BackendTarget::from(reference);
             let Destination { setting, fault } = destination(scope, &target, format!("{name}/backend/{index}").into());
+            scope
+                .view
+                .meter()
+                .charge_per_listener(&CostSource::Backends(rule), backend_cost(&target, &setting));
             if let Some(fault) = fault {
                 faults.push(backend_fault(fault, rule, index));
             } else if setting.weight != Some(0) {

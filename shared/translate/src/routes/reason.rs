@@ -4,6 +4,8 @@
 pub const UNSUPPORTED_VALUE: &str = "UnsupportedValue";
 /// A reference has an unsupported option.
 pub const UNSUPPORTED_REF_VALUE: &str = "UnsupportedRefValue";
+/// The route costs more than a limit allows. Envoy Gateway has no such reason.
+pub const LIMIT_EXCEEDED: &str = "LimitExceeded";
 /// Filters of one rule exclude each other.
 pub const INCOMPATIBLE_FILTERS: &str = "IncompatibleFilters";
 /// A reference is to a kind that can't be a backend.

@@ -1,6 +1,7 @@
 //! How requests are matched to rules and backends.
 
 mod allowed_routes;
+mod budget;
 mod grpc_route;
 mod header_match;
 mod hostnames;

@@ -15,6 +15,7 @@ use gateway_ir::security::SecurityFeatures;
 use gateway_ir::traffic::ClusterTrafficFeatures;
 
 use crate::fleets::cluster_readers;
+use crate::budget::measure::{Measured, measure};
 use crate::policies::attachment::decision::reason;
 use crate::policies::attachment::spec::ParsedSpec;
 use crate::policies::backend_traffic::effect::{BackendTraffic, is_route_only_fault};
@@ -58,6 +59,28 @@ pub struct AppliedPolicy {
 }
 
 impl AppliedPolicy {
+    /// A policy that isn't translated, because of a limit.
+    pub(super) fn without_effect(policy: &RawId) -> Self {
+        Self {
+            policy: policy.clone(),
+            merged_with: None,
+            effect: None,
+            faults: Vec::new(),
+            closing: None,
+            shapes_clusters: true,
+        }
+    }
+
+    /// What it adds to each route.
+    pub(crate) fn measure(&self) -> Measured {
+        match &self.effect {
+            Some(PolicySettings::Traffic(traffic)) => measure(&traffic.features),
+            Some(PolicySettings::Security(features)) => measure(features),
+            Some(PolicySettings::Extension(features)) => measure(features),
+            None => Measured::default(),
+        }
+    }
+
     /// The fault it has only at one listener, given that listener's GeoIP databases.
     pub(super) fn fault_at(&self, databases: &Databases) -> Option<Diagnostic> {
         match &self.effect {

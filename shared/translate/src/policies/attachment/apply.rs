@@ -8,6 +8,8 @@ use gateway_api::raw_object::{RawKind, RawObject};
 use gateway_ir::merge::{self, strategic};
 use serde_json::Value;
 
+use crate::budget::cost::Quantity;
+use crate::budget::limits::{LimitScope, Limits, Setting};
 use crate::engine::view::TrackedResources;
 use crate::policies::attachment::applied::{AppliedPolicy, PolicySettings, has_cluster_settings, is_merged};
 use crate::policies::attachment::source::{PolicyContext, PolicySource};
@@ -38,7 +40,12 @@ pub(super) fn apply(
         spec: merged_spec.as_ref().unwrap_or(&policy.spec),
         context,
     };
-    let translated = translate_by_kind(view, &source);
+    let limits = context
+        .gateway
+        .map_or_else(|| Limits::of(None), |gateway| view.limits(gateway));
+    let translated = view
+        .with_data_limit(limits.policy_data(), || translate_by_kind(view, &source))
+        .unwrap_or_else(|partial| with_too_much_data(&partial, policy, limits));
 
     let closing = if translated.faults_close_targets
         && let Some(fault) = translated.faults.first()
@@ -66,6 +73,30 @@ struct TranslatedPolicy {
     /// The routes that the faults close. Non-HTTP routes are closed only by connection-level SecurityPolicy faults, or
     /// by a security or extension policy attached to the route itself.
     scope: FailClosedScope,
+}
+
+/// The refusal of a policy whose lists refer to too much data. Its `partial` translation has a fault at that reference.
+fn with_too_much_data(partial: &TranslatedPolicy, policy: &RawObject, limits: Limits) -> TranslatedPolicy {
+    let path = partial
+        .faults
+        .first()
+        .map_or_else(|| FieldPath::field("spec"), |fault| fault.path.clone());
+    let message = format!(
+        "the policy refers to more than the limit of {} of Secrets and ConfigMaps, counted for each reference. Use \
+         fewer or smaller ones, or ask an administrator to raise the annotation {} of the GatewayClass",
+        Quantity::Bytes.show(limits.policy_data()),
+        Setting::of(LimitScope::Route, Quantity::Bytes).annotation
+    );
+    let scope = match policy.id.kind {
+        RawKind::SecurityPolicy => FailClosedScope::Routes,
+        _ => partial.scope,
+    };
+    TranslatedPolicy {
+        settings: None,
+        faults: vec![Diagnostic::new(path, INVALID, message)],
+        faults_close_targets: true,
+        scope,
+    }
 }
 
 fn translate_by_kind(view: &TrackedResources<'_>, source: &PolicySource<'_>) -> TranslatedPolicy {

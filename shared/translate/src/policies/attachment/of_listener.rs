@@ -3,20 +3,64 @@
 use std::sync::Arc;
 
 use gateway_api::config::Config;
+use gateway_api::diagnostic::Diagnostic;
 use gateway_api::raw_object::{RawKind, RawObject};
 
+use crate::budget::limits::{LimitScope, Limits};
+use crate::budget::refusal::{Overrun, policy_path};
 use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::ListenerContext;
 use crate::listeners::candidate::GatewayInput;
 use crate::listeners::parents::ListenerParent;
 use crate::parent::ParentKind;
-use crate::policies::attachment::applied::{InheritedPolicy, KINDS, has_cluster_settings};
+use crate::policies::attachment::applied::{AppliedPolicy, InheritedPolicy, KINDS, has_cluster_settings};
 use crate::policies::attachment::apply::apply;
 use crate::policies::attachment::attached::{AttachedPolicy, attachment_fault, winner};
 use crate::policies::attachment::decision::PolicyDecision;
 use crate::policies::attachment::deprecated;
 use crate::policies::attachment::source::PolicyContext;
+use crate::policies::attachment::spec::INVALID;
+use crate::policies::enforcement::{FailClosedCause, FailClosedScope};
 use crate::policies::security;
+
+/// `applied`, or its refusal if no Route could inherit it, or if its namespace has too many such policies in the fleet.
+fn within_limits(
+    view: &TrackedResources<'_>,
+    limits: Limits,
+    policy: &RawObject,
+    applied: AppliedPolicy,
+) -> AppliedPolicy {
+    let measured = applied.measure();
+    let cost = measured.per_route;
+    let mut sum = view.listener_policy_cost(&policy.id.key.namespace);
+    let new_sum = sum.plus(cost.minus(limits.allowance()));
+    let (scope, quantity) = if let Some(quantity) = cost.excess(limits.route) {
+        (LimitScope::Route, quantity)
+    } else if let Some(quantity) = new_sum.excess(limits.namespace) {
+        (LimitScope::Namespace, quantity)
+    } else {
+        *sum = new_sum;
+        return applied;
+    };
+
+    let overrun = Overrun {
+        scope,
+        quantity,
+        cost,
+        limits,
+    };
+    let message = overrun.message("the policy", "Make this field smaller");
+    let fault = Diagnostic::new(policy_path(policy, &measured.largest_field), INVALID, message);
+    let covered = match policy.id.kind {
+        RawKind::SecurityPolicy => FailClosedScope::Routes,
+        _ => FailClosedScope::HttpRoutes,
+    };
+    AppliedPolicy {
+        closing: Some(FailClosedCause::because_of(&policy.id, covered, &fault)),
+        faults: vec![fault],
+        ..AppliedPolicy::without_effect(&policy.id)
+    }
+}
 
 /// The route-level policies attached to one Gateway or ListenerSet.
 #[derive(Debug)]
@@ -45,9 +89,10 @@ impl<'p, 'a> ListenerPolicies<'p, 'a> {
                 merges_backends: input.merges_backends,
                 is_layer4: is_on_layer4_listener && security::protects_requests(policy),
             };
+            let applied = apply(view, context, policy, None);
             let translated = InheritedPolicy {
                 policy: Arc::clone(policy),
-                applied: Arc::new(apply(view, context, policy, None)),
+                applied: Arc::new(within_limits(view, view.limits(input.gateway), policy, applied)),
             };
             inherited.push((section, translated));
         }

@@ -10,6 +10,7 @@ use gateway_api::kubernetes::labels::Labels;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{RawKind, RawObject, TargetKind};
 
+use crate::budget::large_policies::PolicyUse;
 use crate::decision::{ClosedRule, RouteKind};
 use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
@@ -223,8 +224,20 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
             }
         }
 
+        if self.view.meter().is_exhausted() {
+            return Arc::new(AppliedPolicy::without_effect(&policy.id));
+        }
         let context = PolicyContext::for_routes(gateway, !self.kind.is_http());
-        let mut applied = apply(self.view, context, policy, parent_policy);
+        let key = PolicyUse {
+            policy: policy.id.clone(),
+            merged_with: parent_id.cloned(),
+            gateway: gateway_key.clone(),
+            is_layer4: context.is_layer4,
+        };
+        let mut applied = self
+            .view
+            .shared_policy(key, || apply(self.view, context, policy, parent_policy));
+        self.view.meter().charge_policy(&policy.id, applied.measure());
         if is_merged(policy) && self.unused_http1(policy).is_some() {
             applied.shapes_clusters = has_cluster_settings_besides_http1(policy);
         }

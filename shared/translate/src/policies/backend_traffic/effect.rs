@@ -42,7 +42,7 @@ pub(in crate::policies) fn is_route_only_fault(fault: &Diagnostic) -> bool {
 #[derive(Clone, Debug, PartialEq)]
 pub struct BackendTraffic {
     /// The settings in IR form.
-    pub(super) features: Arc<TrafficFeatures>,
+    pub(in crate::policies) features: Arc<TrafficFeatures>,
     /// Whether to use the client's protocol for backend connections.
     pub(super) use_client_protocol: Option<bool>,
 }

@@ -9,6 +9,9 @@ use gateway_ir::destination::{BackendWeights, DestinationSetting};
 use gateway_ir::route::extension_ref::UnstructuredRef;
 
 use crate::backends::{self, BackendTarget};
+use crate::budget::cost::Cost;
+use crate::budget::measure::measure;
+use crate::budget::meter::CostSource;
 use crate::decision::{FaultCondition, RouteFault, RouteKind};
 use crate::routes::filters::{Filters, backend_priority, grpc_json_transcoder, of_backend as filters};
 use crate::routes::reason;
@@ -40,6 +43,15 @@ pub fn destination(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>, name:
     setting.name = name;
     setting.weight = Some(weight);
     Destination { setting, fault }
+}
+
+/// What a backendRef adds to each route. The minimum covers an ordinary setting, so that the cost stays the same when a
+/// Service gets its first endpoint.
+pub(in crate::routes) fn backend_cost(target: &BackendTarget<'_>, setting: &DestinationSetting) -> Cost {
+    let written = measure(&(&setting.name, target.name, target.filters)).per_route;
+    measure(setting)
+        .per_route
+        .combine(written.plus(Cost::of_bytes(160)), u64::max)
 }
 
 /// The backend's setting with the filters of its reference; `None` if it has weight 0.
@@ -111,6 +123,9 @@ pub(super) fn backends(
     };
 
     for (index, reference) in refs.iter().enumerate() {
+        if scope.view.meter().is_exhausted() {
+            break;
+        }
         let target = BackendTarget::from(reference);
         let mut translated = destination(scope, &target, format!("{rule}/backend/{index}").into());
         if filters.grpc_json_transcoder.is_some() {
@@ -118,6 +133,10 @@ pub(super) fn backends(
         }
 
         let Destination { mut setting, fault } = translated;
+        scope
+            .view
+            .meter()
+            .charge_each_route(CostSource::Backends, backend_cost(&target, &setting));
         if let Some(fault) = fault {
             if fault.condition == FaultCondition::BackendsAvailable {
                 backends.without_endpoints = true;

@@ -15,6 +15,8 @@ use gateway_ir::route::http::HttpRoute as IrRoute;
 use gateway_ir::route::session_persistence::SessionPersistence;
 use gateway_ir::route::string_match::StringMatch;
 
+use crate::budget::measure::measure;
+use crate::budget::meter::CostSource;
 use crate::decision::{FaultCondition, RouteFault, RouteKind};
 use crate::metadata::resource_metadata;
 use crate::routes::filters::{Filters, cors, extension_ref, filters};
@@ -47,6 +49,10 @@ where
 {
     let mut rules: TranslatedRules<Vec<RuleRoutes>> = TranslatedRules::default();
     for (index, rule) in route.spec.rules.iter().enumerate() {
+        if scope.view.meter().is_exhausted() {
+            break;
+        }
+        scope.view.meter().begin_rule();
         let metadata = Arc::new(resource_metadata(route, rule.name.clone()));
 
         if let Some(path) = route.metadata().unknown_fields.covering("rules", Some(index)) {
@@ -76,6 +82,25 @@ where
         }
     }
     rules
+}
+
+/// All rules of a route with only their matches, responding with 500.
+pub(crate) fn closed_rules<M: RequestMatch>(scope: &RouteScope<'_, '_>, route: &RequestRoute<M>) -> Vec<RuleRoutes>
+where
+    RequestRoute<M>: Object,
+{
+    let mut closed = Vec::new();
+    for (index, rule) in route.spec.rules.iter().enumerate() {
+        if proxy_rejection(route.metadata(), index).is_some_and(|rejection| rejection.by_its_matches) {
+            continue;
+        }
+        let metadata = Arc::new(ResourceMetadata {
+            annotations: Vec::new(),
+            ..resource_metadata(route, rule.name.clone())
+        });
+        closed.push(fail_closed_routes(scope, rule, &rule_name(scope, index), &metadata));
+    }
+    closed
 }
 
 /// One translated rule and its faults, with paths relative to the rule.
@@ -155,7 +180,7 @@ fn translate_rule<M: RequestMatch>(
         }
     };
 
-    let mut routes = match matched_routes(scope.kind, rule, &name, &filters, session.as_ref(), &metadata) {
+    let mut routes = match matched_routes(scope, rule, &name, &filters, session.as_ref(), &metadata) {
         Ok(routes) => RuleRoutes { routes, shared: None },
         Err(fault) => {
             faults.push(fault);
@@ -170,6 +195,11 @@ fn translate_rule<M: RequestMatch>(
         backends.clusters.fill(None);
     }
     let extension_policies = scope.extension_policies.of_rule(rule.name.as_deref());
+    let extension_cost = measure(&(&backends.extension_refs, &extension_policies)).per_route;
+    scope
+        .view
+        .meter()
+        .charge_each_route(CostSource::Backends, extension_cost);
     routes.add_extension_objects(&backends.extension_refs, &extension_policies);
 
     if filters_failed {
@@ -297,7 +327,7 @@ fn fail_closed_routes<M: RequestMatch>(
         ..Filters::default()
     };
     // If the matches are invalid too, there is no route that could respond.
-    let mut routes = matched_routes(scope.kind, &bare, name, &filters, None, metadata).unwrap_or_default();
+    let mut routes = matched_routes(scope, &bare, name, &filters, None, metadata).unwrap_or_default();
     for route in &mut routes {
         route.direct_response = Some(direct_response(500));
     }
@@ -307,7 +337,7 @@ fn fail_closed_routes<M: RequestMatch>(
 /// One IR route for each combination of matches, with the rule's features. A rule without matches matches every
 /// request.
 fn matched_routes<M: RequestMatch>(
-    kind: RouteKind,
+    scope: &RouteScope<'_, '_>,
     rule: &RequestRouteRule<M>,
     name: &str,
     filters: &Filters,
@@ -317,7 +347,7 @@ fn matched_routes<M: RequestMatch>(
     let new_route = |route_name: String| {
         let mut route = IrRoute {
             name: route_name.into(),
-            is_http2: kind == RouteKind::Grpc,
+            is_http2: scope.kind == RouteKind::Grpc,
             metadata: Some(Arc::clone(metadata)),
             session_persistence: session.cloned().map(Box::new),
             timeout: timeout::timeout(rule),
@@ -332,17 +362,23 @@ fn matched_routes<M: RequestMatch>(
     if combinations.is_empty() {
         let mut route = new_route(format!("{name}/match/-1"));
         normalize_replaced_prefix(&mut route);
+        scope.view.meter().charge_route(&route);
         return Ok(vec![route]);
     }
 
     let mut routes = Vec::with_capacity(combinations.len());
     for (index, combination) in combinations.into_iter().enumerate() {
+        if scope.view.meter().is_exhausted() {
+            break;
+        }
         let mut route = new_route(format!("{name}/match/{index}"));
         apply_combination(&mut route, combination)?;
         normalize_replaced_prefix(&mut route);
         let preflight = cors::preflight(&route);
+        scope.view.meter().charge_route(&route);
         routes.push(route);
         if let Some(preflight) = preflight {
+            scope.view.meter().charge_route(&preflight);
             routes.push(preflight);
         }
     }
