@@ -14,6 +14,9 @@ use serde_json::Value;
 
 use crate::report::{ChangeKind, FieldChange, ResourceChange};
 
+/// The most bytes of two versions that are compared by field. Their JSON takes some thirty times as much memory.
+const LARGEST_COMPARISON: usize = 4 << 20;
+
 /// The resources that differ, by fleet.
 pub fn changes(current: &PipelineOutput, proposed: &PipelineOutput) -> Vec<ResourceChange> {
     let fleets: BTreeSet<&Arc<str>> = current.snapshots.keys().chain(proposed.snapshots.keys()).collect();
@@ -73,7 +76,16 @@ fn without_equal_hosts(older: &Resource, newer: &Resource) -> [Resource; 2] {
 
 /// The fields in which two versions of a resource differ.
 fn fields(kind: ResourceType, older: &Resource, newer: &Resource) -> Vec<FieldChange> {
+    let size = |resource: &Resource| Some(format!("{} bytes", resource.body.len()));
+    let only_sizes = || FieldChange {
+        path: "(too large to compare by field)".to_owned(),
+        before: size(older),
+        after: size(newer),
+    };
     let compare = |older: &Resource, newer: &Resource| {
+        if older.body.len() + newer.body.len() > LARGEST_COMPARISON {
+            return vec![only_sizes()];
+        }
         let changes = changes::changes(&redacted_json(kind, older), &redacted_json(kind, newer));
         changes.into_iter().map(FieldChange::from).collect()
     };

@@ -7,6 +7,7 @@ mod history;
 mod inspect_service;
 pub mod kept_expressions;
 pub mod preview;
+mod preview_limits;
 mod trace_request;
 
 use std::path::PathBuf;

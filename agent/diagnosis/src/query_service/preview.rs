@@ -18,6 +18,7 @@ use tokio::sync::Semaphore;
 use tonic::Status;
 
 use crate::access::{Requester, previewing, suggestions};
+use crate::query_service::preview_limits;
 
 /// Makes previews, one at a time: each may need a full translation.
 #[derive(Clone)]
@@ -57,7 +58,7 @@ impl Previewer {
         objects: &[Vec<u8>],
         requester: &Requester,
     ) -> Result<Preview, Status> {
-        let objects = objects
+        let mut objects = objects
             .iter()
             .map(|object| decode_object(object))
             .collect::<Result<Vec<_>, _>>()?;
@@ -74,15 +75,23 @@ impl Previewer {
             }
         }
 
-        let Ok(_permit) = self.permits.acquire().await else {
+        let assumed = preview_limits::keep_stored_limits(&before, &mut objects);
+
+        let Ok(permit) = Arc::clone(&self.permits).acquire_owned().await else {
             return Err(Status::unavailable("the agent is stopping"));
         };
         let config = Arc::clone(&self.config);
         let cache = self.cache.clone();
-        let translate = move || preview_with(cache.copy(), &before, &objects, &config, &nameable);
-        let preview = tokio::task::spawn_blocking(translate)
+        let translate = move || {
+            // The work continues if the caller disconnects, so it holds the permit.
+            let _permit = permit;
+            preview_limits::check_growth(&before, &objects, &config)?;
+            Ok::<_, Status>(preview_with(cache.copy(), &before, &objects, &config, &nameable))
+        };
+        let mut preview = tokio::task::spawn_blocking(translate)
             .await
-            .map_err(|error| Status::internal(format!("internal error while handling the request: {error}")))?;
+            .map_err(|error| Status::internal(format!("internal error while handling the request: {error}")))??;
+        preview.assumed.extend(assumed);
         previewing::redact(preview, requester).await
     }
 }
