@@ -21,6 +21,8 @@ use crate::report::{PreviewOutcome, RequestChange};
 
 /// The maximum number of test requests: each is traced twice through all routes of its host.
 const MAX_TEST_REQUESTS: usize = 200;
+/// The same for a Route that returns 500 for all its matches at a listener: each such trace explains the whole Route.
+const MAX_CLOSED_REQUESTS: usize = 16;
 
 /// The requests whose response differs, and how many were skipped.
 pub fn changes(current: &ExplainContext<'_>, proposed: &ExplainContext<'_>) -> (Vec<RequestChange>, usize) {
@@ -219,7 +221,10 @@ impl TestRequests {
                     Some(declared) if declared.listener.protocol == ProtocolType::Https => "https",
                     _ => "http",
                 };
-                for route in routes {
+                let is_closed = routes.iter().all(|route| route.may_be_closed());
+                let tried = if is_closed { MAX_CLOSED_REQUESTS } else { routes.len() };
+                self.untried = self.untried.saturating_add(routes.len().saturating_sub(tried));
+                for route in routes.iter().take(tried) {
                     match matching_request(route, scheme, listener.port) {
                         Some(request) => self.add(gateway, request, &subject),
                         None => self.untried = self.untried.saturating_add(1),
