@@ -126,6 +126,15 @@ feature-pairs-all: .venv/feature-pairs ## Check that all pairs of features work 
 	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" \
 	  --proxy-profile $(or $(PROXY_PROFILE),Compatible) $(FEATURE_PAIRS)
 
+.PHONY: limits bench-limits
+RUN_LIMITS = envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/feature-pairs hack/isolate.sh $(PYTHON) tests/limits/run_limits.py --envoy "$$envoy"
+limits: .venv/feature-pairs ## Check that the agent stays below 1 GiB with the largest objects ([LIMITS="--case lua"] [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
+	@$(RUN_LIMITS) --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" $(LIMITS)
+
+bench-limits: .venv/feature-pairs $(if $(BINARIES),,build) ## Measure how long a neighbor's change takes beside those objects ([ROUTES=1000] [BINARIES=DIR])
+	@$(RUN_LIMITS) --agent "$(or $(BINARIES),$(TARGET)/release)/gateway-agent" --routes $(or $(ROUTES),1000) --changes 7 $(LIMITS)
+
 .PHONY: edits edits-sample bench-edits bench-slots
 edits: .venv/feature-pairs ## Check that one version handles each request and that no neighbor is drained, in 1,000 edits under traffic ([EDITS="--seed 2 --upgrade-from DIR"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
@@ -200,7 +209,7 @@ conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…
 UNLINTED := .ci/run tests/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh \
 	image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
 SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* hack/* hack/*/* tests/cluster-tools/* tests/cluster-tools/*/*))
-LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/migration tests/edits tests/feature-pairs tests/ingress-nginx tests/golden tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
+LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/limits tests/migration tests/edits tests/feature-pairs tests/ingress-nginx tests/golden tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
 LINT_SHELL := $(wildcard tests/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
 
 .venv/linters: hack/lint-requirements.txt

@@ -51,6 +51,10 @@ class Api:
         message = protobuf.field(1, json.dumps(request)) + protobuf.field(2, f"default/{gateway}")
         return await self._call("Trace", message)
 
+    async def preview(self, objects: list[Json]) -> Json:
+        """The effect of applying objects."""
+        return await self._call("Preview", b"".join(protobuf.field(1, json.dumps(item)) for item in objects))
+
     async def until_loaded(self) -> list[int]:
         """Waits until Envoy has acknowledged and warmed everything, and returns its major and minor version."""
         deadline = time.monotonic() + STARTUP_SECONDS
