@@ -114,7 +114,7 @@ async def preview_with_higher_limits(api: Api, case: Case) -> None:
     """Neither an annotation nor many namespaces give a preview more room."""
     raised = shared_objects(0)[0]
     raised["metadata"]["annotations"] = {f"{LIMIT_ANNOTATION}namespace-size": "100Gi"}
-    await expect_in_preview(api, [raised, *case.objects], "can't raise", "limit of 32.00 MiB")
+    await expect_in_preview(api, [raised, *case.objects], "can't raise", "limit of 16.00 MiB")
     one_route = case.objects[:3]
     spread = [
         item | {"metadata": item["metadata"] | {"namespace": f"team-{index}"}}

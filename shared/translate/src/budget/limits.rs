@@ -25,11 +25,11 @@ const ROUTE_REGEX: Setting = Setting {
 };
 const NAMESPACE_BYTES: Setting = Setting {
     annotation: "kubectl-gateway.io/max-namespace-size",
-    default: 32 << 20,
+    default: 16 << 20,
 };
 const NAMESPACE_REGEX: Setting = Setting {
     annotation: "kubectl-gateway.io/max-namespace-regex-size",
-    default: 1_000_000,
+    default: 500_000,
 };
 const SETTINGS: [Setting; 4] = [ROUTE_BYTES, ROUTE_REGEX, NAMESPACE_BYTES, NAMESPACE_REGEX];
 
@@ -95,7 +95,7 @@ impl Limits {
 
     /// The part of each Route's cost that doesn't count for its namespace, so that ordinary Routes never fill it.
     pub(crate) const fn allowance(self) -> Cost {
-        self.namespace.divided_by::<4096>()
+        self.namespace.divided_by::<2048>()
     }
 
     /// The same for the policies that a Route inherits.
