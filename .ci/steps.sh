@@ -35,6 +35,7 @@ each_step() {
 
   "$1" full-beside mutants      "more mutants"            envoy_accepts 400
   "$1" full-beside released-api "released API"            make released-api
+  "$1" full        limits       "largest objects"         make limits
   "$1" full        cluster-long "long cluster tests"      cluster_tests --long
   "$1" full        ipv6         "IPv6"                    as_root make test-ipv6
   # The unoptimized agent patches 1,000 routes too slowly for the test's limit of 5 s.

@@ -23,7 +23,8 @@ pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
         Ok(terminations) => terminations,
         // The agent's status is already reported as unknown.
         Err(_) if running.rollout.is_err() => return Vec::new(),
-        Err(why) => return vec![InstallCheck::unknown("whether an agent was killed", why)],
+        // A termination is only a warning, so not knowing of one doesn't change the exit code either.
+        Err(why) => return vec![InstallCheck::warning("unknown whether an agent was killed", why)],
     };
 
     let namespace = &plan.options.namespace;
