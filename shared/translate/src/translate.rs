@@ -481,7 +481,9 @@ fn reusable_xds<'t>(
     touched: &FxHashSet<Arc<str>>,
 ) -> Option<&'t Arc<ir::xds::Xds>> {
     let old = last.fleets.get(&fleet.ir_key)?;
-    if !Arc::ptr_eq(&old.frame, &fleet.frame) {
+    if !Arc::ptr_eq(&old.frame, &fleet.frame)
+        || fleets::lean::shares_by_profile(old) != fleets::lean::shares_by_profile(fleet)
+    {
         return None;
     }
     if !Arc::ptr_eq(old, fleet) && gateway_traffic_policy(old) != gateway_traffic_policy(fleet) {

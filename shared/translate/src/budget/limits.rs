@@ -159,7 +159,8 @@ pub(crate) fn fault(class: &GatewayClass, reason: &'static str) -> Option<Diagno
 pub fn raising_annotations(proposed: &GatewayClass, stored: Option<&GatewayClass>) -> Vec<&'static str> {
     let mut raising = Vec::new();
     for setting in SETTINGS {
-        let (new, old) = (setting.value(Some(proposed)), setting.value(stored));
+        let new = setting.value(Some(proposed));
+        let old = setting.value(stored);
         let allows_more = if stored.is_some() { new > old } else { new != old };
         if allows_more && proposed.metadata.annotations.get(setting.annotation).is_some() {
             raising.push(setting.annotation);

@@ -212,7 +212,8 @@ impl<'a> TrackedResources<'a> {
     }
 
     fn record_policy(&self, key: PolicyUse, translate: impl FnOnce() -> AppliedPolicy) -> RecordedPolicy {
-        let (reads, decisions) = (self.reads.take(), self.decisions.take());
+        let reads = self.reads.take();
+        let decisions = self.decisions.take();
         let cost = self.meter().total();
         let recorded = RecordedPolicy {
             applied: translate(),

@@ -22,9 +22,14 @@ use crate::engine::view::TrackedResources;
 /// since a new Route would then replace the cluster of its neighbors.
 const SHARED_LIMIT: u32 = 1024 * 1024;
 
+/// Whether the profile of `fleet` shares clusters, and not `mergeBackends`.
+pub(crate) fn shares_by_profile(fleet: &Fleet) -> bool {
+    fleet.gateways.iter().any(|gateway| gateway.lean_sharing.is_some())
+}
+
 /// Gives a cluster that `fleet` shares by its profile the limits for many rules, unless a policy sets a circuit breaker.
 pub(crate) fn raise_default_limits(fleet: &Fleet, cluster: &mut BackendCluster) {
-    if fleet.gateways.iter().all(|gateway| gateway.lean_sharing.is_none()) {
+    if !shares_by_profile(fleet) {
         return;
     }
     let traffic = cluster.traffic.get_or_insert_default();

@@ -14,8 +14,8 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::SecurityFeatures;
 use gateway_ir::traffic::ClusterTrafficFeatures;
 
-use crate::fleets::cluster_readers;
 use crate::budget::measure::{Measured, measure};
+use crate::fleets::cluster_readers;
 use crate::policies::attachment::decision::reason;
 use crate::policies::attachment::spec::ParsedSpec;
 use crate::policies::backend_traffic::effect::{BackendTraffic, is_route_only_fault};
