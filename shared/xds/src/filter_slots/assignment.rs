@@ -27,53 +27,47 @@ impl SlotPlan {
     /// a result whenever at most half of each block is in use.
     pub fn assign(&self, slots: &[SlotContent], state_loss: StateLoss) -> Option<Vec<usize>> {
         let current: Vec<Option<usize>> = self.filters.iter().map(|filter| current_slot(filter, slots)).collect();
-        let with_state = self
-            .filters
-            .iter()
-            .zip(&current)
-            .map(|(filter, slot)| slot.filter(|_| filter.has_state));
-        let mut attempts = vec![current.clone(), with_state.collect()];
-        if state_loss == StateLoss::Accept {
-            attempts.extend([self.unrelated_to_new_filters(current), vec![None; self.filters.len()]]);
+        if let Some(assignment) = self.around(&current, slots) {
+            return Some(assignment);
         }
 
-        for kept in attempts {
-            for (replaces_unused, is_packed) in [(false, false), (true, false), (true, true)] {
-                let is_open = |(index, content): (usize, &SlotContent)| match content {
-                    SlotContent::Free => true,
-                    SlotContent::Unused(_) => replaces_unused && !kept.contains(&Some(index)),
-                    SlotContent::InUse(_) => false,
-                };
-                if let Some(assignment) = self.place(&kept, slots.iter().enumerate().map(is_open).collect(), is_packed)
-                {
-                    return Some(assignment);
-                }
+        let filters = self.filters.iter().zip(&current);
+        let with_state: Vec<Option<usize>> = filters
+            .map(|(filter, slot)| if filter.has_state { *slot } else { None })
+            .collect();
+        match self.around(&with_state, slots) {
+            None if state_loss == StateLoss::Accept => self.around_most(&with_state, slots),
+            assignment => assignment,
+        }
+    }
+
+    /// An assignment that keeps each of the `wanted` slots if it can. Later filters, such as limits, are preferred.
+    fn around_most(&self, wanted: &[Option<usize>], slots: &[SlotContent]) -> Option<Vec<usize>> {
+        let mut kept = vec![None; wanted.len()];
+        let mut best = self.around(&kept, slots)?;
+        for (index, slot) in wanted.iter().enumerate().rev().filter(|(_, slot)| slot.is_some()) {
+            *kept.get_mut(index)? = *slot;
+            match self.around(&kept, slots) {
+                Some(assignment) => best = assignment,
+                None => *kept.get_mut(index)? = None,
+            }
+        }
+        Some(best)
+    }
+
+    /// An assignment in which the `kept` filters stay in their slots.
+    fn around(&self, kept: &[Option<usize>], slots: &[SlotContent]) -> Option<Vec<usize>> {
+        for (replaces_unused, is_packed) in [(false, false), (true, false), (true, true)] {
+            let is_open = |(index, content): (usize, &SlotContent)| match content {
+                SlotContent::Free => true,
+                SlotContent::Unused(_) => replaces_unused && !kept.contains(&Some(index)),
+                SlotContent::InUse(_) => false,
+            };
+            if let Some(assignment) = self.place(kept, slots.iter().enumerate().map(is_open).collect(), is_packed) {
+                return Some(assignment);
             }
         }
         None
-    }
-
-    /// The `current` slots, without those of the filters that run before or after one that has none.
-    fn unrelated_to_new_filters(&self, current: Vec<Option<usize>>) -> Vec<Option<usize>> {
-        let mut follows: Vec<bool> = Vec::new();
-        for (filter, slot) in self.filters.iter().zip(&current) {
-            follows.push(slot.is_none() || filter.after.iter().any(|earlier| follows.get(*earlier) == Some(&true)));
-        }
-        let mut kept = current;
-        for (index, filter) in self.filters.iter().enumerate().rev() {
-            if kept.get(index) != Some(&None) {
-                continue;
-            }
-            for earlier in &filter.after {
-                if let Some(slot) = kept.get_mut(*earlier) {
-                    *slot = None;
-                }
-            }
-        }
-        kept.into_iter()
-            .zip(follows)
-            .map(|(slot, follows)| slot.filter(|_| !follows))
-            .collect()
     }
 
     /// Puts the filters that aren't `kept` into open slots: near their usual places, or else as early as possible.

@@ -200,14 +200,13 @@ fn add_block(
     }
     let slots = first_slot..first_slot + 2 * room;
 
-    // Limits get the spare room first: without it they lose their counts, and JWT only downloads keys more often.
+    // JWT gets the spare room first: a filter that loses its keys refuses valid tokens while their server is down.
     let mut spare = room - required;
-    let mut limits = SplitFilter::default();
+    let mut tokens = SplitFilter::default();
     for (_, placement) in &members {
-        if let Placement::Limits(configs) = placement {
-            let own_room = local_rate_limit::required_slots(configs) + spare;
-            limits = local_rate_limit::split(configs, own_room);
-            spare = own_room.saturating_sub(limits.len());
+        if let Placement::Jwt(config) = placement {
+            tokens = jwt::split(config, 1 + spare);
+            spare = (1 + spare).saturating_sub(tokens.len());
         }
     }
 
@@ -220,8 +219,11 @@ fn add_block(
         match placement {
             Placement::Whole => adder.add_as_listed(),
             Placement::Shared(config) => adder.add_whole(&config, 0),
-            Placement::Jwt(config) => adder.add_split(jwt::split(&config, 1 + spare)),
-            Placement::Limits(_) => adder.add_split(std::mem::take(&mut limits)),
+            Placement::Jwt(_) => adder.add_split(std::mem::take(&mut tokens)),
+            Placement::Limits(configs) => {
+                let own_room = local_rate_limit::required_slots(&configs) + spare;
+                adder.add_split(local_rate_limit::split(&configs, own_room))
+            }
         };
     }
     slots
