@@ -19,6 +19,7 @@ pub(crate) async fn follow(mut follower: SnapshotWatch, received: Arc<AtomicUsiz
         ordered: true,
         hold_limit: Duration::from_secs(15),
     });
+    stream.supports_slots = true;
     let mut table = Arc::new(XdsResources::default());
     while follower.changed().await.is_ok() {
         let Some(snapshot) = follower.borrow_and_update().clone() else {

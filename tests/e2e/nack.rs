@@ -50,14 +50,17 @@ async fn nack_message_is_recorded_and_the_previous_configuration_keeps_serving()
     .await;
     assert_eq!(
         text,
-        format!("Only a single wildcard domain is permitted in route {}", route.name)
+        format!(
+            "Only a single wildcard domain is permitted in route {}",
+            configuration.name
+        )
     );
     let named: Vec<_> = rejection()
         .into_iter()
         .flat_map(|rejection| rejection.resources)
         .map(|resource| resource.name.to_string())
         .collect();
-    assert_eq!(named, [route.name.to_string()]);
+    assert_eq!(named, [configuration.name]);
     assert_eq!(fixture.wait_for_success(&get("x/")).await.backend(), "cart");
     let report = fixture.agent.explain("HTTPRoute", "shop", "checkout").await;
     assert!(

@@ -43,7 +43,7 @@ impl SharedGateway {
             route("chat", ""),
         ];
         let all: Vec<&str> = base.iter().chain(documents).map(String::as_str).collect();
-        let config = format!("extensionApis: {{enableLua: true}}\n{flags}\n");
+        let config = format!("{flags}\n");
         let host = StandaloneAgent::start_without_field_search(AGENT, program, &config, &all);
         let mut shared = Self {
             host,

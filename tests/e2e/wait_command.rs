@@ -13,7 +13,6 @@ use gateway_tests::plugin::plugin;
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
 use gateway_tests::{envoy, ports, wait};
 use kubectl_gateway::render::style::Environment;
-use tokio::net::TcpListener;
 
 use crate::policy;
 
@@ -155,14 +154,26 @@ async fn wait_continues_while_a_file_is_being_written() {
 #[tokio::test]
 async fn wait_continues_while_the_new_listener_warms_and_the_old_one_serves() {
     let fixture = Standalone::start().await;
-    // Envoy ACKs the listener at once, and uses it when its request for the keys has ended.
-    let silent = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-    let uri = format!("http://{}/keys", silent.local_addr().expect("its address"));
-    let jwt = format!("  jwt: {{providers: [{{name: idp, remoteJWKS: {{uri: '{uri}'}}}}]}}");
-    fixture
-        .host
-        .write("policy.yaml", &[&policy("SecurityPolicy", "checkout", &jwt)]);
-    let request = silent.accept().await.expect("Envoy requests the keys");
+    // Envoy ACKs the listener at once, and doesn't use it without the config of this filter.
+    let patch = "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyPatchPolicy
+metadata: {name: late, namespace: infra}
+spec:
+  type: JSONPatch
+  targetRef: {group: gateway.networking.k8s.io, kind: Gateway, name: edge}
+  jsonPatches:
+  - type: type.googleapis.com/envoy.config.listener.v3.Listener
+    name: infra/edge/http
+    operation:
+      op: add
+      path: /default_filter_chain/filters/0/typed_config/http_filters/0
+      value:
+        name: late
+        config_discovery:
+          config_source: {ads: {}, resource_api_version: V3, initial_fetch_timeout: 0s}
+          type_urls: [type.googleapis.com/envoy.extensions.filters.http.cors.v3.Cors]";
+    let protection = policy("SecurityPolicy", "checkout", API_KEY);
+    fixture.host.write("policy.yaml", &[&protection, &keys("one"), patch]);
     wait::until("the ACK of the new listener", async || {
         let text = fixture
             .expect_exit(
@@ -178,7 +189,7 @@ async fn wait_continues_while_the_new_listener_warms_and_the_old_one_serves() {
     })
     .await;
     assert_eq!(fixture.status_with("none").await, 200);
-    drop((request, silent));
+    fixture.host.write("policy.yaml", &[&protection, &keys("one")]);
     fixture
         .expect_exit(Exit::Success, "wait securitypolicy/checkout --for=acked")
         .await;

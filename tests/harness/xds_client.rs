@@ -76,8 +76,9 @@ impl ReceivedResources {
         Some(resource)
     }
 
-    /// Whether this is all of `table`, and nothing else.
+    /// Whether this is all of `table`, and nothing else. Only Envoy gets filter slots.
     pub fn equals(&self, table: &XdsResources) -> bool {
+        let table = table.without_slots();
         for kind in ResourceType::ALL {
             let mut received = BTreeSet::new();
             for (name, resource) in self.resources.get(&kind).into_iter().flatten() {

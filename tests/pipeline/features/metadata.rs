@@ -26,7 +26,11 @@ fn pipeline(settings: &str, filters: &str, more: &[&str]) -> Pipeline {
 
 fn snapshot(pipeline: &Pipeline) -> Snapshot {
     let snapshot = pipeline.output().snapshots.get("infra/edge").expect("a snapshot");
-    let wrong = wire::violations(&snapshot.table, &snapshot.wire, &snapshot.metadata_readers);
+    let wrong = wire::violations(
+        &snapshot.table,
+        &snapshot.wire.without_slots(),
+        &snapshot.metadata_readers,
+    );
     assert_eq!(wrong, [] as [&str; 0]);
     snapshot.clone()
 }

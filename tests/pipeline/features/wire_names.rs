@@ -164,7 +164,7 @@ fn cluster_of_an_authorizer_never_changes_in_place() {
     let cluster = name(&first, Cluster, "securitypolicy");
 
     let reader =
-        "{type: ResponseHeaderModifier, responseHeaderModifier: {set: [{name: a, value: '%METADATA(ROUTE:a)%'}]}}";
+        "{type: ResponseHeaderModifier, responseHeaderModifier: {set: [{name: a, value: '%CLUSTER_METADATA(a:b)%'}]}}";
     let with_reader = fleet.sent(&[&web("cart", reader), &authorizer("")]);
     assert_ne!(with_reader.of(Cluster), first.of(Cluster));
     assert_eq!(with_reader.of(Cluster).get(&cluster), first.of(Cluster).get(&cluster));

@@ -650,6 +650,7 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
                 "2 Service shop/v1 Endpoints { added: 2, removed: 2 } for 1",
                 "3 BackendTrafficPolicy shop/limits Deleted for 1",
                 r#"4 Gateway shop/edge Changed { fields: ["spec.listeners[0].port"], manager: None } for all"#,
+                r#"4 Gateway shop/edge ProxyRestarted { proxy: "", reason: "listener web" } for 1"#,
             ]
         );
     }

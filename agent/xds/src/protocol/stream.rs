@@ -264,7 +264,7 @@ pub struct XdsStream {
     pub(super) retention: ClusterRetention,
     pub(super) startup: Startup,
     /// Whether the proxy gets listeners with filter slots, if its fleet has them.
-    pub(crate) supports_slots: bool,
+    pub supports_slots: bool,
     pub(super) slots: ProxySlots,
 }
 

@@ -80,7 +80,8 @@ fn route_above_its_size_limit_returns_500_until_the_limit_is_raised() {
 #[test]
 fn namespace_admits_the_oldest_routes_that_fit_after_any_change() {
     let gateway = gateway_with("max-namespace-size", "7Ki");
-    let (middle, young) = (page("b", 3, 2021), page("a", 1, 2022));
+    let middle = page("b", 3, 2021);
+    let young = page("a", 1, 2022);
     let mut pipeline = Pipeline::new(&[&gateway, &middle, &young]);
     for (kib, closed) in [(4, [true, false]), (1, [false, false]), (3, [false, true])] {
         let old = page("c", kib, 2020);

@@ -130,10 +130,12 @@ impl XdsStream {
             .any(|(name, rejected)| *name == routes.name && rejected.blocks(routes.version));
         used.wanted
             .take_if(|(version, _)| is_rejected || *version != routes.version);
-        let contents = self.slot_contents(plan, used, now);
-        let Some(contents) = contents.filter(|_| used.wanted.is_none() && !is_rejected) else {
+        let Some(contents) = self.slot_contents(plan, used, now) else {
             return;
         };
+        if used.wanted.is_some() || is_rejected {
+            return;
+        }
 
         let in_use = contents
             .iter()
