@@ -8,6 +8,8 @@ pub mod externals;
 pub mod fetch_requests;
 mod lookup;
 mod raw_objects;
+#[doc(hidden)]
+pub mod reference_finder;
 pub mod references;
 pub mod schema;
 mod store;
