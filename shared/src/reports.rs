@@ -298,7 +298,7 @@ pub mod subject {
 /// Why requests fail.
 pub mod traffic {
     pub use gateway_evidence::questions;
-    pub use gateway_reports::traffic::findings::{routes_with_unknown_health, rule_findings};
+    pub use gateway_reports::traffic::problems::{routes_with_unknown_health, rule_findings};
 
     pub mod cause {
         pub use gateway_evidence::cause::*;

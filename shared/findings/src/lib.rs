@@ -20,6 +20,7 @@ macro_rules! output_struct {
 
 mod aliases;
 pub mod catalogue;
+pub mod columns;
 pub mod distribution;
 pub mod escape;
 pub mod extension_kind;
@@ -27,6 +28,7 @@ pub mod fix;
 pub mod installation_check;
 mod layer_code;
 pub mod page;
+pub mod problem;
 pub mod query;
 pub mod report;
 pub mod shell;

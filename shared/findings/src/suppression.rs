@@ -3,37 +3,9 @@
 use gateway_api::kubernetes::metadata::ObjectMeta;
 pub use gateway_api::names::SUPPRESS;
 
-use crate::catalogue::{self, FindingType, has_code};
+use crate::columns::{Columns, Intent};
 use crate::query::ExplainKind;
 use crate::report::{Finding, ReportedObject, Severity};
-
-/// The errors that are an outcome of traffic which reaches a working configuration, so that they can be intended.
-const OUTCOMES: [FindingType; 9] = [
-    catalogue::BACKEND_ERROR,
-    catalogue::TIMEOUT,
-    catalogue::BACKEND_RESETS,
-    catalogue::CIRCUIT_BREAKER,
-    catalogue::TOO_LARGE,
-    catalogue::ENVOY_ERROR,
-    catalogue::GRPC_ERROR,
-    catalogue::NO_REPLY,
-    catalogue::REQUESTS_HANG,
-];
-
-/// The findings that healthy systems have often enough to say how to acknowledge them.
-const OFTEN_INTENDED: [FindingType; 11] = [
-    catalogue::OPEN_BY_PATH_SPELLING,
-    catalogue::OPEN_ON_ANOTHER_PORT,
-    catalogue::ALL_DENIED,
-    catalogue::ENVOY_ERROR,
-    catalogue::CONNECTIONS_FAIL,
-    catalogue::NO_ROUTE_MATCHES,
-    catalogue::NO_SUCCESS,
-    catalogue::NO_REPLY,
-    catalogue::TRAFFIC_STOPPED,
-    catalogue::NEAR_TIMEOUT,
-    catalogue::STANDBY_SERVES,
-];
 
 /// Whether `codes`, a value of [`SUPPRESS`], has `code`.
 pub fn lists(codes: &str, code: &str) -> bool {
@@ -51,11 +23,7 @@ pub fn suppresses(metadata: &ObjectMeta, code: &str) -> bool {
 impl Finding {
     /// Whether the annotation can take it out of a verdict. An error that keeps an object from being served stays.
     pub fn can_be_acknowledged(&self) -> bool {
-        match self.severity {
-            Severity::Error => has_code(self, &OUTCOMES),
-            Severity::Warning => true,
-            Severity::Info => false,
-        }
+        Columns::of_code(&self.code).can_be_acknowledged(self.severity)
     }
 
     /// Takes it out of the verdict, if it [can be](Self::can_be_acknowledged).
@@ -68,7 +36,12 @@ impl Finding {
 
     /// How to acknowledge it in the report on `subject`, if it is often intended.
     pub fn how_to_acknowledge(&self, subject: &ReportedObject) -> Option<String> {
-        if !self.can_be_acknowledged() || !has_code(self, &OFTEN_INTENDED) {
+        if !self.can_be_acknowledged()
+            || !matches!(
+                Columns::of_code(&self.code).intent,
+                Intent::OftenIntended | Intent::OftenIntendedOutcome
+            )
+        {
             return None;
         }
         let is_route = ExplainKind::parse(&subject.kind).is_some_and(|kind| kind.route().is_some());
@@ -83,6 +56,7 @@ impl Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::catalogue::{self, FindingType};
 
     fn severity_after_acknowledging(definition: FindingType) -> (Severity, Option<Severity>) {
         let route = ReportedObject {

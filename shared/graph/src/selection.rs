@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kinds::ObjectKind;
-use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{PolicyTarget, RawId, RawKind, RawObject, TargetKind};
 use gateway_findings::query::ExplainKind;
 use gateway_reports::facts::{ExplainContext, evidence_scope, provenance};
@@ -80,6 +80,16 @@ impl Selection {
             }
             if self.readable.has(kind, &key) {
                 parts.extend(self.start_parts(context, kind, &key));
+            }
+        }
+        // A stand-in is no object, but it can be asked for.
+        for gateway in context.outcome.resources.gateways().iter() {
+            let part = GraphPart::Object(ExplainKind::Gateway, gateway.key());
+            if context.is_stand_in(ObjectKind::Gateway, &gateway.key())
+                && filter.matches(ExplainKind::Gateway, &gateway.metadata)
+                && self.links.has(&part)
+            {
+                parts.push(part);
             }
         }
         parts

@@ -6,15 +6,16 @@ use std::rc::Rc;
 
 use gateway_api::gateway_api::gateway::listener::Listener;
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::problem::{LayerResult, reported};
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Layer, LayerName, Report, ReportedObject};
+use gateway_findings::report::{Layer, LayerName, ReportedObject};
 use gateway_findings::words;
 use gateway_reports::facts::{ExplainContext, items_at, value_at};
 use gateway_reports::foreign::layers::of_listener;
-use gateway_reports::layers;
 use gateway_reports::status::{ObjectState, StatusRow, row};
 use gateway_reports::subjects::listener;
 use gateway_reports::subjects::rule::{self, RuleBackendRef};
+use gateway_reports::{diagnose, gaps};
 use gateway_translate::decision::RouteFragment;
 use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
@@ -28,8 +29,8 @@ use crate::selection::ReadableObjects;
 pub(crate) struct StateResolver<'f> {
     context: &'f ExplainContext<'f>,
     readable: &'f ReadableObjects,
-    /// Cached reports: a rule's state is derived from its Route's report.
-    reports: RefCell<BTreeMap<(ExplainKind, ObjectKey), Rc<Report>>>,
+    /// The layers of each Route, from which those of its rules are derived.
+    routes: RefCell<BTreeMap<RouteId, Rc<[LayerResult]>>>,
     /// The worst state of each backend across the rules that route to it.
     backends: RefCell<BTreeMap<GraphPart, StatusRow>>,
 }
@@ -39,7 +40,7 @@ impl<'f> StateResolver<'f> {
         Self {
             context,
             readable,
-            reports: RefCell::new(BTreeMap::new()),
+            routes: RefCell::new(BTreeMap::new()),
             backends: RefCell::new(BTreeMap::new()),
         }
     }
@@ -58,8 +59,8 @@ impl<'f> StateResolver<'f> {
         }
     }
 
-    fn row_from_layers(&self, subject: ReportedObject, layers: &[Layer]) -> StatusRow {
-        row(subject, String::new(), layers, self.context.live.is_some())
+    fn row_from_layers(&self, subject: ReportedObject, layers: Vec<LayerResult>) -> StatusRow {
+        row(subject, String::new(), &reported(layers), self.context.live.is_some())
     }
 
     fn object_row(&self, kind: ExplainKind, key: &ObjectKey) -> StatusRow {
@@ -67,19 +68,19 @@ impl<'f> StateResolver<'f> {
         if !self.readable.has(kind, key) {
             return unreadable_row(&subject);
         }
-        self.row_from_layers(subject, &layers(self.context, kind, key))
+        self.row_from_layers(subject, diagnose(self.context, kind, key))
     }
 
     fn rule_row(&self, id: &RouteId, index: usize) -> StatusRow {
-        let report = self.report(ExplainKind::Route(id.kind), &id.key);
+        let route_layers = self.route_layers(id);
         let layers = match self.fragment(id) {
             Some((context, route)) => {
-                let layers = rule::layers(context, route, &route.parents, &report.layers, index);
-                self.with_their_traffic(context, layers, &report.layers)
+                let layers = rule::layers(context, route, &route_layers, index);
+                self.with_their_traffic(context, layers, &route_layers)
             }
             None => Vec::new(),
         };
-        self.row_from_layers(self.context.subject(id.kind.kind(), &id.key), &layers)
+        self.row_from_layers(self.context.subject(id.kind.kind(), &id.key), layers)
     }
 
     /// A part's display name, and a detail that distinguishes it from others.
@@ -130,12 +131,12 @@ impl<'f> StateResolver<'f> {
         };
 
         let manifest = self.context.route_manifest(*kind, key);
-        let report = self.report(ExplainKind::Route(*kind), key);
+        let route_layers = self.route_layers(&id);
         let mut rules = Vec::new();
         for (index, rule) in items_at(&manifest, "spec.rules").iter().enumerate() {
             let mut backends = Vec::new();
             for reference in RuleBackendRef::read_from_rule(rule, index, &key.namespace) {
-                backends.push(self.record_backend(context, fragment, &report.layers, &reference));
+                backends.push(self.record_backend(context, fragment, &route_layers, &reference));
             }
             rules.push((GraphPart::Rule(id.clone(), index), backends));
         }
@@ -147,7 +148,7 @@ impl<'f> StateResolver<'f> {
         &self,
         context: &ExplainContext<'_>,
         route: &RouteFragment,
-        route_layers: &[Layer],
+        route_layers: &[LayerResult],
         reference: &RuleBackendRef,
     ) -> GraphPart {
         let RuleBackendRef { kind, key, port, .. } = reference;
@@ -158,7 +159,7 @@ impl<'f> StateResolver<'f> {
         });
         let layers = rule::backend_layers(context, route, route_layers, reference);
         let layers = self.with_their_traffic(context, layers, route_layers);
-        let backend_row = self.row_from_layers(self.context.subject(kind, key), &layers);
+        let backend_row = self.row_from_layers(self.context.subject(kind, key), layers);
 
         let mut worst_rows = self.backends.borrow_mut();
         if worst_rows
@@ -188,9 +189,9 @@ impl<'f> StateResolver<'f> {
     fn with_their_traffic(
         &self,
         context: &ExplainContext<'_>,
-        mut layers: Vec<Layer>,
-        of_route: &[Layer],
-    ) -> Vec<Layer> {
+        mut layers: Vec<LayerResult>,
+        of_route: &[LayerResult],
+    ) -> Vec<LayerResult> {
         if !std::ptr::eq(context.outcome, self.context.outcome) {
             layers.pop();
             layers.extend(of_route.last().cloned());
@@ -198,18 +199,12 @@ impl<'f> StateResolver<'f> {
         layers
     }
 
-    fn report(&self, kind: ExplainKind, key: &ObjectKey) -> Rc<Report> {
-        let id = (kind, key.clone());
-        if let Some(known) = self.reports.borrow().get(&id) {
-            return Rc::clone(known);
-        }
-        let report = Rc::new(Report::new(
-            self.context.subject_of(kind, key),
-            layers(self.context, kind, key),
-            true,
-        ));
-        self.reports.borrow_mut().insert(id, Rc::clone(&report));
-        report
+    fn route_layers(&self, id: &RouteId) -> Rc<[LayerResult]> {
+        let mut routes = self.routes.borrow_mut();
+        let layers = routes
+            .entry(id.clone())
+            .or_insert_with(|| diagnose(self.context, ExplainKind::Route(id.kind), &id.key).into());
+        Rc::clone(layers)
     }
 
     fn listener_row(&self, parent: &Parent, name: &str) -> StatusRow {
@@ -221,6 +216,9 @@ impl<'f> StateResolver<'f> {
         if !self.readable.has(kind, &parent.key) || self.context.why_unread(kind.row(), &parent.key).is_some() {
             return unreadable_row(&subject);
         }
+        if self.context.is_stand_in(kind.row(), &parent.key) {
+            return self.object_row(kind, &parent.key);
+        }
 
         let Some((gateway, found)) = self.listener_context(parent, name) else {
             let missing = Layer::no(
@@ -231,8 +229,9 @@ impl<'f> StateResolver<'f> {
             return row(subject, String::new(), &[missing], true);
         };
         let layers = of_listener(self.context, gateway, found);
-        let layers = layers.unwrap_or_else(|| listener::layers(self.context, gateway, found));
-        self.row_from_layers(subject, &layers)
+        let layers = layers
+            .unwrap_or_else(|| gaps::apply(self.context, &subject, listener::layers(self.context, gateway, found)));
+        self.row_from_layers(subject, layers)
     }
 
     fn listener_context(&self, parent: &Parent, name: &str) -> Option<(&'f GatewayContext, &'f ListenerContext)> {

@@ -107,8 +107,8 @@ pub fn compare_with_flags(
     let (new, new_objects) = after.translate(new_flags, now, &mut assumed);
     let old_sources = before.sources();
     let new_sources = after.sources();
-    let current = ExplainContext::new(&old, &old_sources, None);
-    let proposed = ExplainContext::new(&new, &new_sources, None);
+    let current = ExplainContext::new(&old, &old_sources, None).with_stand_ins(&before.stand_ins);
+    let proposed = ExplainContext::new(&new, &new_sources, None).with_stand_ins(&after.stand_ins);
     let old_others = other_controllers::in_files(&current, &before.gateway_classes);
     let new_others = other_controllers::in_files(&proposed, &after.gateway_classes);
     let current = current.with_other_controllers(&old_others);

@@ -12,6 +12,7 @@ use gateway_ir::route::string_match::StringMatch;
 use gateway_pipeline::PipelineOutput;
 use gateway_reports::facts::ExplainContext;
 use gateway_trace::filters::owner::kind_of;
+use gateway_trace::gaps::{why_it_may_match, why_rule_may_serve};
 use gateway_trace::predict;
 use gateway_trace::report::Trace;
 use gateway_trace::request::Request;
@@ -67,7 +68,13 @@ fn trace_before_and_after(
     }
 
     let loses = |has: fn(&Trace) -> bool| has(&older) && !has(&newer);
-    let uncertain = why_failure_is_uncertain(proposed, &before, &after).or_else(|| why_unconfirmed(&older, &newer));
+    let may_succeed = match (&before.route, &after.route) {
+        _ if after.good => None,
+        (_, Some(_)) => why_rule_may_serve(proposed, &newer),
+        (Some(route), None) => why_it_may_match(proposed, route),
+        (None, None) => None,
+    };
+    let uncertain = may_succeed.or_else(|| why_unconfirmed(&older, &newer));
     Some(RequestChange {
         uncertain,
         request,
@@ -78,26 +85,6 @@ fn trace_before_and_after(
         after,
         opens: newer.sent.is_some() && (loses(Trace::has_authentication) || loses(has_authorization)),
     })
-}
-
-/// Why a request that fails `after` the change may still succeed in the cluster.
-fn why_failure_is_uncertain(
-    proposed: &ExplainContext<'_>,
-    before: &PreviewOutcome,
-    after: &PreviewOutcome,
-) -> Option<String> {
-    if after.good {
-        return None;
-    }
-    let unknowns = &proposed.sources.unknowns;
-    if let Some(route) = &after.route {
-        return unknowns.why_failure_is_uncertain(route).map(str::to_owned);
-    }
-    // Only the Route itself and its parents decide whether it matches.
-    let mut doubts = unknowns.doubts_of(before.route.as_ref()?).iter();
-    let doubt =
-        doubts.find(|doubt| doubt.types.is_empty() && (doubt.field.is_empty() || doubt.field.contains("parentRef")))?;
-    Some(doubt.why.clone())
 }
 
 /// Why another controller may not make a request fail that succeeds in `older`.

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use gateway_findings::catalogue::{self, FindingType, has_code};
+use gateway_findings::catalogue::{self, has_code};
+use gateway_findings::columns::{Basis, Columns};
 use gateway_findings::fix::{Action, Fix};
 use gateway_findings::report::{Fact, Finding, REFERS_TO, Severity};
 use gateway_findings::words::list;
@@ -11,16 +12,6 @@ use crate::report::{FindingState, PreviewFinding, sort};
 
 /// The label of the evidence that stands for a joined finding: its field, its cause or both.
 pub const ALSO: &str = "also";
-
-/// The findings about a reference that can't be followed. They repeat for each field with the same reference.
-const OF_REFERENCES: [FindingType; 6] = [
-    catalogue::NO_SUCH_GATEWAY,
-    catalogue::NO_SUCH_CERTIFICATE,
-    catalogue::NO_SUCH_BACKEND,
-    catalogue::FILTER_NOT_RESOLVED,
-    catalogue::CERTIFICATE_NOT_PERMITTED,
-    catalogue::REFERENCE_NOT_PERMITTED,
-];
 
 /// The findings among which one mistake can repeat.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -96,7 +87,7 @@ fn layer(finding: &Finding) -> Option<char> {
 }
 
 fn has_same_reference(first: &Finding, later: &Finding) -> bool {
-    if first.code != later.code || !has_code(first, &OF_REFERENCES) {
+    if first.code != later.code || !Columns::of_code(&first.code).rests_on(Basis::Referent) {
         return false;
     }
     // The cause of a listener's finding has the listener's name.

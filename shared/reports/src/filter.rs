@@ -49,7 +49,8 @@ impl Filter {
     }
 
     /// Whether the object of `kind` with this metadata matches the filter.
-    pub(crate) fn matches(&self, kind: ExplainKind, metadata: &ObjectMeta) -> bool {
+    #[doc(hidden)]
+    pub fn matches(&self, kind: ExplainKind, metadata: &ObjectMeta) -> bool {
         self.matches_named(kind, &metadata.name, metadata)
     }
 
@@ -92,7 +93,8 @@ pub enum LabelTerm {
 
 impl LabelTerm {
     /// Whether the labels match the term.
-    pub(crate) fn matches(&self, labels: &gateway_api::kubernetes::labels::Labels) -> bool {
+    #[doc(hidden)]
+    pub fn matches(&self, labels: &gateway_api::kubernetes::labels::Labels) -> bool {
         match self {
             Self::Equals(key, value) => labels.get(key) == Some(value.as_str()),
             Self::Differs(key, value) => labels.get(key) != Some(value.as_str()),

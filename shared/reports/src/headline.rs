@@ -1,6 +1,7 @@
 //! The answer that a report begins with: the object's state in a few words, and the finding that decides it.
 
 use gateway_findings::catalogue::{self, CATALOGUE, FindingType, has_code};
+use gateway_findings::columns::{Columns, Effect};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Finding, Layer, LayerCode, LayerName, Report, ReportedObject, Severity, Verdict};
 
@@ -34,17 +35,6 @@ const WARNINGS: [(FindingType, &str); 11] = [
     (catalogue::STANDBY_SERVES, "is served by a standby"),
     (catalogue::CERTIFICATE_EXPIRES, "will break soon"),
     (catalogue::PROXY_RESTARTS, "is unstable"),
-];
-
-/// The findings that mean that Envoy has nothing to serve an object with.
-const NOT_SERVING: [FindingType; 7] = [
-    catalogue::NO_PROXY,
-    catalogue::PORT_TAKEN,
-    catalogue::LISTENER_WARMING,
-    catalogue::CLUSTER_WARMING,
-    catalogue::NO_HEALTHY_ENDPOINT,
-    catalogue::NOT_LOADED,
-    catalogue::PROXY_HANGS,
 ];
 
 impl<'r> Headline<'r> {
@@ -119,7 +109,7 @@ fn broken_predicate(object: &ReportedObject, layer: &Layer, finding: Option<&Fin
         let was_deleted = finding.is_some_and(|finding| finding.since.is_some());
         return if was_deleted { "is missing" } else { "was not found" };
     }
-    if is_one_of(&NOT_SERVING) {
+    if finding.is_some_and(|finding| Columns::of_code(&finding.code).means(Effect::NothingServes)) {
         return "is not serving";
     }
     if is_one_of(&[catalogue::REQUESTS_HANG]) {
@@ -210,7 +200,7 @@ mod tests {
             "may not be serving: delivery is unknown, because a replica is down"
         );
         assert_eq!(
-            sentence(vec![warned(), files_only_layer(LayerName::Delivery)]),
+            sentence(vec![warned(), files_only_layer(LayerName::Delivery).into()]),
             "has a warning: the cause"
         );
     }

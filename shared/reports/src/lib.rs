@@ -15,16 +15,19 @@ pub mod facts;
 pub mod filter;
 mod fleet_size;
 pub mod foreign;
+pub mod gaps;
 pub mod headline;
 pub mod layers;
 pub mod other_owners;
 pub mod proxies;
+pub mod rule_identity;
 pub mod status;
 pub mod subjects;
 pub mod traced_layers;
 pub mod traffic;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::problem::{LayerResult, reported};
 use gateway_findings::query::{ExplainKind, ExplainQuery};
 use gateway_findings::report::{GeneratedNames, Layer, Report};
 use gateway_translate::decision::{ParentDecision, ParentOutcome};
@@ -37,21 +40,26 @@ pub fn explain(question: &ExplainQuery, context: &ExplainContext<'_>) -> Report 
     let ExplainQuery { kind, key, all } = question;
     let key = &resolve(context, *kind, key);
     let subject = context.subject_of(*kind, key);
-    let mut layers = layers(context, *kind, key);
-    for finding in layers.iter_mut().flat_map(|layer| &mut layer.findings) {
-        other_owners::add_whom_to_ask(context, &subject, finding);
+    let mut layers = diagnose(context, *kind, key);
+    for problem in layers.iter_mut().flat_map(|layer| &mut layer.problems) {
+        other_owners::add_whom_to_ask(context, &subject, problem);
     }
     Report {
         became: generated_names(context, *kind, key),
         policies: subjects::effective_policies::for_object(context, *kind, key),
-        ..Report::new(subject, layers, *all)
+        ..Report::new(subject, reported(layers), *all)
     }
 }
 
 /// All five layers of an object.
 pub fn layers(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Vec<Layer> {
-    if let Some(why) = context.why_unread(kind.row(), key) {
-        return Layer::all_unknown(&why);
+    reported(diagnose(context, kind, key))
+}
+
+/// The results of all five layers of an object. Every view is made from these.
+pub fn diagnose(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Vec<LayerResult> {
+    if let Some(why) = context.why_unknown(kind.row(), key) {
+        return LayerResult::all_unknown(&why);
     }
     if let Some(layers) = foreign::layers::of_object(context, kind, key) {
         return layers;
@@ -62,7 +70,7 @@ pub fn layers(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) 
         kind => subjects::layers(context, kind, key),
     };
     match layers {
-        Some(layers) => subjects::with_source_findings(context, &subject, layers),
+        Some(layers) => subjects::with_source_problems(context, &subject, layers),
         None => subjects::missing::layers(context, kind, &subject),
     }
 }

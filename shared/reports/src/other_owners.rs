@@ -1,10 +1,11 @@
-//! Findings whose fix is in a namespace where the caller has no permissions, such as that of a shared Gateway.
+//! Problems whose fix is in a namespace where the caller has no permissions, such as that of a shared Gateway.
 
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_documents::pointer::string_at;
 use gateway_findings::fix::Action;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 
 use crate::facts::ExplainContext;
 
@@ -22,15 +23,15 @@ fn is_out_of_reach(context: &ExplainContext<'_>, subject: &ReportedObject, kind:
     namespace != subject.namespace && !may_list
 }
 
-/// Adds whom to ask to the first fix of a `finding` about `subject`, if the caller can't be expected to apply it.
-pub fn add_whom_to_ask(context: &ExplainContext<'_>, subject: &ReportedObject, finding: &mut Finding) {
-    let Some(first) = finding.fix.first_mut() else {
+/// Adds whom to ask to the first fix of a `problem` about `subject`, if the caller can't be expected to apply it.
+pub fn add_whom_to_ask(context: &ExplainContext<'_>, subject: &ReportedObject, problem: &mut Problem) {
+    let Some(first) = problem.fix.first_mut() else {
         return;
     };
     let (kind, namespace) = match &first.action {
         Some(Action::Patch(patch)) => (patch.kind.as_str(), patch.namespace.as_str()),
         Some(Action::Create(manifest)) => (string_at(manifest, "/kind"), string_at(manifest, "/metadata/namespace")),
-        Some(Action::Command(_)) | None => (finding.object.kind.as_str(), finding.object.namespace.as_str()),
+        Some(Action::Command(_)) | None => (problem.object.kind.as_str(), problem.object.namespace.as_str()),
     };
     if !is_out_of_reach(context, subject, kind, namespace) {
         return;

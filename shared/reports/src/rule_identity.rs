@@ -1,13 +1,15 @@
 //! Recognizes a rule in another version of its Route, where it may have another index.
 
+use std::hash::BuildHasher as _;
+
 use gateway_resources::Resources;
 use gateway_translate::decision::RouteFragment;
+use rustc_hash::FxBuildHasher;
 use serde_json::Value;
-use xxhash_rust::xxh3::xxh3_64;
 
 /// Hashes of the parts of a rule. A part that it doesn't have is 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct RuleIdentity {
+pub struct RuleIdentity {
     name: u64,
     matches: u64,
     backends: u64,
@@ -22,7 +24,7 @@ const LIKENESSES: [fn(RuleIdentity, RuleIdentity) -> bool; 4] = [
 ];
 
 /// The identity of each rule of `route`. A TCP or TLS route is counted as one rule.
-pub(super) fn identities(route: &RouteFragment, resources: &Resources) -> Vec<RuleIdentity> {
+pub fn identities(route: &RouteFragment, resources: &Resources) -> Vec<RuleIdentity> {
     let mut identities = Vec::new();
     if route.kind.is_http()
         && let Some(object) = resources.get(route.kind.kind(), &route.key)
@@ -30,7 +32,10 @@ pub(super) fn identities(route: &RouteFragment, resources: &Resources) -> Vec<Ru
         && let Some(Value::Array(rules)) = manifest.pointer("/spec/rules")
     {
         for rule in rules {
-            let hash = |field: &str| rule.get(field).map_or(0, |part| xxh3_64(part.to_string().as_bytes()));
+            let hash = |field: &str| {
+                rule.get(field)
+                    .map_or(0, |part| FxBuildHasher.hash_one(part.to_string()))
+            };
             identities.push(RuleIdentity {
                 name: hash("name"),
                 matches: hash("matches"),
@@ -46,7 +51,7 @@ pub(super) fn identities(route: &RouteFragment, resources: &Resources) -> Vec<Ru
 }
 
 /// For each of the `old` rules, given with its index unless it was removed earlier, its index among the `new` ones.
-pub(super) fn follow(old: &[(Option<usize>, RuleIdentity)], new: &[RuleIdentity]) -> Vec<Option<usize>> {
+pub fn follow(old: &[(Option<usize>, RuleIdentity)], new: &[RuleIdentity]) -> Vec<Option<usize>> {
     let mut moved: Vec<Option<usize>> = vec![None; old.len()];
     let mut unclaimed: Vec<(usize, RuleIdentity)> = new.iter().copied().enumerate().collect();
     let mut claim = |is_same: &dyn Fn((Option<usize>, RuleIdentity), (usize, RuleIdentity)) -> bool| {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectMeta};
 use gateway_api::raw_object::RawKind;
 use gateway_findings::extension_kind::{EXTENSION, query_matches};
+use gateway_findings::problem::{LayerResult, reported, states_doubt};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{
     API_VERSION, Finding, Layer, LayerCode, LayerName, ReportSource, ReportedObject, Severity, Verdict,
@@ -15,10 +16,10 @@ use gateway_translate::decision::RouteFragment;
 use serde::{Deserialize, Serialize};
 
 use crate::facts::ExplainContext;
-use crate::facts::sources::{broken_file_finding, subject_of_remark};
+use crate::facts::sources::{broken_file_problem, subject_of_remark};
 use crate::filter::Filter;
 use crate::foreign;
-use crate::subjects::{gateway, gateway_class, listener_set, policy, referenced, route, with_source_findings};
+use crate::subjects::{gateway, gateway_class, listener_set, policy, referenced, route, with_source_problems};
 
 /// The `why` of a valid object.
 pub const BASED_ON_FILES: &str = "based on files only";
@@ -202,18 +203,25 @@ pub fn sort(rows: &mut [StatusRow]) {
 }
 
 /// The row of `subject`, from its `layers` and the findings of its source, unless it is another controller's.
-fn object_row(context: &ExplainContext<'_>, subject: ReportedObject, parent: String, layers: Vec<Layer>) -> StatusRow {
+fn object_row(
+    context: &ExplainContext<'_>,
+    subject: ReportedObject,
+    parent: String,
+    layers: Vec<LayerResult>,
+) -> StatusRow {
     // A Route has a row for each parent.
     let kind = ExplainKind::parse(&subject.kind).filter(|kind| kind.route().is_none());
     let theirs = kind.and_then(|kind| foreign::layers::of_object(context, kind, &subject.object_key()));
-    let layers = theirs.unwrap_or_else(|| with_source_findings(context, &subject, layers));
-    row(subject, parent, &layers, context.live.is_some())
+    let layers = theirs.unwrap_or_else(|| with_source_problems(context, &subject, layers));
+    row(subject, parent, &reported(layers), context.live.is_some())
 }
 
 fn gateway_class_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
     let mut rows = Vec::new();
     for class in context.outcome.resources.gateway_classes().iter() {
-        if filter.matches(ExplainKind::GatewayClass, &class.metadata) {
+        if filter.matches(ExplainKind::GatewayClass, &class.metadata)
+            && !context.is_stand_in(ExplainKind::GatewayClass.row(), &class.key())
+        {
             let subject = context.subject_of(ExplainKind::GatewayClass, &class.key());
             let layers = gateway_class::layers(context, class);
             rows.push(object_row(context, subject, String::new(), layers));
@@ -228,7 +236,11 @@ fn gateway_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow>
         if filter.matches(ExplainKind::Gateway, &gateway.metadata) {
             let subject = context.subject_of(ExplainKind::Gateway, &gateway.key());
             let class = gateway.spec.gateway_class_name.clone();
-            rows.push(object_row(context, subject, class, gateway::layers(context, gateway)));
+            let layers = match context.why_unknown(ExplainKind::Gateway.row(), &gateway.key()) {
+                Some(why) => LayerResult::all_unknown(&why),
+                None => gateway::layers(context, gateway),
+            };
+            rows.push(object_row(context, subject, class, layers));
         }
     }
     rows
@@ -270,7 +282,12 @@ fn add_route_rows(context: &ExplainContext<'_>, fragment: &RouteFragment, rows: 
     for parent in &fragment.parents {
         let parent_name = words::parent(&parent.parent, &fragment.key.namespace);
         if let Some(layers) = foreign::layers::at_parent(context, fragment, parent) {
-            rows.push(row(subject.clone(), parent_name, &layers, context.live.is_some()));
+            rows.push(row(
+                subject.clone(),
+                parent_name,
+                &reported(layers),
+                context.live.is_some(),
+            ));
             continue;
         }
         let layers = route::layers(context, fragment, &[parent]);
@@ -337,7 +354,7 @@ fn unparsable_object_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<
         if has_earlier_version || !unparsable_object_matches(filter, &object) {
             continue;
         }
-        let findings = vec![broken_file_finding(fault, &object)];
+        let findings = vec![broken_file_problem(fault, &object).into()];
         let layer = Layer::no(LayerName::Attachment, format!("it is ignored: {fault}"), findings);
         rows.push(row(object, String::new(), &[layer], true));
     }
@@ -424,7 +441,7 @@ pub fn state_of(layers: &[Layer], is_live: bool) -> (ObjectState, Option<&Layer>
             .findings
             .iter()
             .filter(|finding| finding.severity == Severity::Warning);
-        warnings.any(crate::facts::sources::is_weakened)
+        warnings.any(states_doubt)
     };
     if let Some(warned) = layers
         .iter()
@@ -549,7 +566,7 @@ mod tests {
         let valid = row(
             unknown.object,
             String::new(),
-            &[files_only_layer(LayerName::Delivery)],
+            &[files_only_layer(LayerName::Delivery).into()],
             false,
         );
         assert_eq!(valid.state, ObjectState::Valid);

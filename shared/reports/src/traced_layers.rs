@@ -3,7 +3,8 @@
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::requests::RuleId;
 use gateway_findings::catalogue::ROUTES_FAIL;
-use gateway_findings::report::{Layer, LayerName};
+use gateway_findings::problem::LayerResult;
+use gateway_findings::report::LayerName;
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 
 use crate::facts::ExplainContext;
@@ -19,7 +20,7 @@ pub fn of_rule(
     index: usize,
     ir_key: &str,
     listener: &str,
-) -> Vec<Layer> {
+) -> Vec<LayerResult> {
     let at_listener = attached_parent(route, ir_key, Some(listener));
     let Some(parent) = at_listener.or_else(|| attached_parent(route, ir_key, None)) else {
         return Vec::new();
@@ -33,7 +34,7 @@ pub fn of_rule(
 
     // The traffic layer is built from the rule's own resources. The others are derived from the Route's layers.
     route_layers.retain(|layer| layer.name != LayerName::Warming);
-    let mut layers = rule::layers(context, route, std::slice::from_ref(&parent), &route_layers, index);
+    let mut layers = rule::layers(context, route, &route_layers, index);
     let subject = context.subject(route.kind.kind(), &route.key);
     let generated = rule_resources(context, route, &parent, index);
     layers.push(traffic::layer(context, &subject, &generated));
@@ -90,8 +91,8 @@ fn rule_resources(
     resources
 }
 
-/// The layers of the listener of `gateway` with the IR name `name`, without the findings about its Routes.
-pub fn of_listener(context: &ExplainContext<'_>, gateway: &ObjectKey, name: &str) -> Vec<Layer> {
+/// The layers of the listener of `gateway` with the IR name `name`, without the problems about its Routes.
+pub fn of_listener(context: &ExplainContext<'_>, gateway: &ObjectKey, name: &str) -> Vec<LayerResult> {
     let Some(gateway) = context.outcome.translation.gateway(gateway) else {
         return Vec::new();
     };
@@ -100,7 +101,7 @@ pub fn of_listener(context: &ExplainContext<'_>, gateway: &ObjectKey, name: &str
     };
     let mut layers = listener::layers(context, gateway, listener);
     for layer in &mut layers {
-        layer.findings.retain(|finding| finding.code != ROUTES_FAIL.code());
+        layer.problems.retain(|problem| problem.code != ROUTES_FAIL);
     }
     layers
 }

@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue::{LISTENER_WARMING, NO_HEALTHY_ENDPOINT, NOT_RECOVERED, USELESS_REDIRECT};
+use gateway_findings::problem::{LayerResult, Problem, reported};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Finding, Layer, LayerName, Severity, Verdict};
 use gateway_reports::facts::ExplainContext;
-use gateway_reports::facts::traffic::RuleFinding;
-use gateway_reports::traced_layers;
-use gateway_reports::traffic::findings::rule_findings;
+use gateway_reports::facts::traffic::RuleProblem;
+use gateway_reports::subjects::rule::is_of_rule;
+use gateway_reports::traffic::problems::rule_problems;
 use gateway_reports::traffic::rule::ServedRule;
+use gateway_reports::{gaps, traced_layers};
 use gateway_translate::engine::assembly::RouteId;
 
 use crate::report::{ExpectedResponse, Trace, TracedBackend, keeps_clients_out};
@@ -24,19 +26,9 @@ pub(crate) fn with_cause(finding: &Finding, trace: Trace) -> Trace {
     }
 }
 
-/// Whether `finding` may be about the rule with this index, in a Route of the kind `route_kind`.
-pub(crate) fn is_about_rule(finding: &Finding, route_kind: &str, index: usize) -> bool {
-    match &finding.path {
-        Some(path) if finding.object.kind == route_kind && path.starts_with("spec.rules[") => {
-            path.starts_with(&format!("spec.rules[{index}]"))
-        }
-        _ => true,
-    }
-}
-
-/// Whether `finding` says that Envoy has no endpoint, while it uses the unready ones in panic mode.
-fn is_overruled(finding: &Finding, trace: &Trace) -> bool {
-    finding.code == NO_HEALTHY_ENDPOINT.code()
+/// Whether `problem` says that Envoy has no endpoint, while it uses the unready ones in panic mode.
+fn is_overruled(problem: &Problem, trace: &Trace) -> bool {
+    problem.code == NO_HEALTHY_ENDPOINT
         && !trace.backends.is_empty()
         && trace.backends.iter().all(|backend| backend.panic_mode)
 }
@@ -48,8 +40,8 @@ fn listener(trace: &Trace) -> Option<(ObjectKey, String)> {
     Some((gateway, name))
 }
 
-/// The layers of the rule that takes the request; none if no Route does.
-fn rule_layers(context: &ExplainContext<'_>, trace: &Trace) -> Option<Vec<Layer>> {
+/// The layers of the rule that takes the request, whatever they rest on; none if no Route does.
+pub(crate) fn rule_results(context: &ExplainContext<'_>, trace: &Trace) -> Option<Vec<LayerResult>> {
     let winner = trace.winner()?;
     let object = winner.object.as_ref()?;
     let index = winner.rule.unwrap_or_default();
@@ -63,10 +55,16 @@ fn rule_layers(context: &ExplainContext<'_>, trace: &Trace) -> Option<Vec<Layer>
     let mut layers = traced_layers::of_rule(context, route, index, &trace.fleet, &listener_name);
     for layer in &mut layers {
         layer
-            .findings
-            .retain(|finding| is_about_rule(finding, &object.kind, index) && !is_overruled(finding, trace));
+            .problems
+            .retain(|problem| is_of_rule(problem, object, index) && !is_overruled(problem, trace));
     }
     Some(layers)
+}
+
+/// The same as `explain` reports them.
+fn rule_layers(context: &ExplainContext<'_>, trace: &Trace) -> Option<Vec<Layer>> {
+    let route = trace.winner()?.object.as_ref()?;
+    Some(reported(gaps::apply(context, route, rule_results(context, trace)?)))
 }
 
 /// The first error, with its layer.
@@ -85,7 +83,7 @@ fn first_error(layers: &[Layer]) -> Option<(LayerName, &Finding)> {
 
 /// Adds the cause for a request that the configuration makes fail.
 pub(crate) fn with_configuration_cause(context: &ExplainContext<'_>, trace: Trace) -> Trace {
-    match first_error(&rule_layers(context, &trace).unwrap_or_default()) {
+    match first_error(&reported(rule_results(context, &trace).unwrap_or_default())) {
         Some((_, finding)) => with_cause(finding, trace),
         None => Trace {
             cause: Some(trace.answer.text.clone()),
@@ -176,7 +174,7 @@ pub(crate) fn after_success(context: &ExplainContext<'_>, trace: Trace) -> Trace
 /// `trace` with its findings, and the layers that decide its verdict: those of the rule, or else of the listener.
 fn with_findings(context: &ExplainContext<'_>, mut trace: Trace) -> (Trace, Vec<Layer>) {
     let listener_layers = match listener(&trace) {
-        Some((gateway, name)) => traced_layers::of_listener(context, &gateway, &name),
+        Some((gateway, name)) => reported(traced_layers::of_listener(context, &gateway, &name)),
         None => Vec::new(),
     };
     let rule_layers = rule_layers(context, &trace);
@@ -209,7 +207,7 @@ fn with_findings(context: &ExplainContext<'_>, mut trace: Trace) -> (Trace, Vec<
 
 /// Adds the cause for a request whose redirects don't end.
 pub(crate) fn with_redirect_loop_cause(context: &ExplainContext<'_>, why: &str, trace: Trace) -> Trace {
-    let layers = rule_layers(context, &trace).unwrap_or_default();
+    let layers = reported(rule_results(context, &trace).unwrap_or_default());
     let mut findings = layers.iter().flat_map(|layer| &layer.findings);
     if let Some(finding) = findings.find(|finding| finding.code == USELESS_REDIRECT.code()) {
         return with_cause(finding, trace);
@@ -227,13 +225,13 @@ pub(crate) fn with_traffic_findings(ir_key: &Arc<str>, rule: &ServedRule<'_>, mu
         kind: rule.route.kind,
         key: rule.route.key.clone(),
     };
-    let Some(route_findings) = rule_findings(rule.context).get(&route) else {
+    let Some(route_findings) = rule_problems(rule.context).get(&route) else {
         return trace;
     };
-    let findings: Vec<&RuleFinding> = route_findings
+    let findings: Vec<&RuleProblem> = route_findings
         .iter()
-        .filter(|found| found.ir_key == *ir_key && found.rule == rule.index && found.finding.acknowledged.is_none())
-        .filter(|found| found.status.is_some() || !is_overruled(&found.finding, &trace))
+        .filter(|found| found.ir_key == *ir_key && found.rule == rule.index && found.problem.acknowledged.is_none())
+        .filter(|found| found.status.is_some() || !is_overruled(&found.problem, &trace))
         .collect();
 
     if let Some(stopping) = findings.iter().find(|found| found.stops_rule) {
@@ -246,7 +244,7 @@ pub(crate) fn with_traffic_findings(ir_key: &Arc<str>, rule: &ServedRule<'_>, mu
 }
 
 /// Whether `found` names the object of `backend`.
-fn is_about_backend(found: &RuleFinding, backend: &TracedBackend) -> bool {
+fn is_about_backend(found: &RuleProblem, backend: &TracedBackend) -> bool {
     let Some(object) = &found.backend else {
         return false;
     };
@@ -254,18 +252,18 @@ fn is_about_backend(found: &RuleFinding, backend: &TracedBackend) -> bool {
 }
 
 /// Adds `found` to the notes of the backends that it names, or of all if it names none of them.
-fn add_backend_note(found: &RuleFinding, backends: &mut [TracedBackend]) {
+fn add_backend_note(found: &RuleProblem, backends: &mut [TracedBackend]) {
     let names_a_backend = backends.iter().any(|backend| is_about_backend(found, backend));
     for backend in backends {
         if !names_a_backend || is_about_backend(found, backend) {
-            let note = format!("{} ({})", found.finding.cause, found.finding.code);
+            let note = format!("{} ({})", found.problem.cause, found.problem.code.code());
             backend.notes.push(note);
         }
     }
 }
 
 /// `trace` with the answer and the cause of `stopping`, a finding that makes the rule's requests fail.
-fn with_stopped_rule(stopping: &RuleFinding, mut trace: Trace) -> Trace {
+fn with_stopped_rule(stopping: &RuleProblem, mut trace: Trace) -> Trace {
     for backend in &mut trace.backends {
         if is_about_backend(stopping, backend) {
             backend.trouble = Some("requests fail".to_owned());
@@ -281,5 +279,5 @@ fn with_stopped_rule(stopping: &RuleFinding, mut trace: Trace) -> Trace {
     };
     trace.answer.status = status;
     trace.answer.text = text;
-    with_cause(&stopping.finding, trace)
+    with_cause(&stopping.problem.clone().into(), trace)
 }

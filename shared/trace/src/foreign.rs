@@ -4,29 +4,22 @@
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::assumed::ASSUMED_ADDRESS;
-use gateway_findings::catalogue::{self, FindingType, has_code};
+use gateway_findings::columns::{Columns, Effect};
+use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
+use gateway_findings::report::{Finding, LayerName, ReportedObject, Severity, Verdict};
 use gateway_reports::facts::{ExplainContext, items_at, value_at};
 use gateway_reports::foreign::layers::{
     adopted_route, at_parent, gateway_of, has_unknown_filter, of_listener, owner_of,
 };
 use gateway_reports::foreign::owners::Owner;
+use gateway_reports::subjects::rule::is_of_rule;
 use gateway_translate::decision::{FaultCondition, ParentOutcome, RouteFragment};
 use gateway_translate::engine::assembly::RouteId;
 
-use crate::cause::{is_about_rule, with_cause};
+use crate::cause::with_cause;
 use crate::entry_point::hostname_specificity;
 use crate::report::{ExpectedResponse, RouteCandidate, Trace};
-
-/// The findings that make no request fail that reaches their rule.
-const HARMLESS: [FindingType; 5] = [
-    catalogue::SHADOWED,
-    catalogue::LITERAL_STAR,
-    catalogue::USELESS_REDIRECT,
-    catalogue::CERTIFICATE_FOR_ANOTHER_NAME,
-    catalogue::CERTIFICATE_EXPIRES,
-];
 
 /// The trace that gets further: `ours`, in which no Route takes the request, or `theirs` at another controller.
 pub(crate) fn choose(context: &ExplainContext<'_>, ours: Trace, theirs: Trace) -> Trace {
@@ -50,7 +43,7 @@ fn for_owner(context: &ExplainContext<'_>, owner: &Owner, gateway: &ObjectKey, m
     let failure = trace
         .findings
         .iter()
-        .find(|finding| !has_code(finding, &HARMLESS))
+        .find(|finding| !Columns::of_code(&finding.code).means(Effect::RuleStillServes))
         .cloned();
     let is_failure_confirmed = !trace.succeeds() && layers.iter().any(|layer| layer.verdict == Verdict::No);
     let mut doubt = why_match_is_unknown(context, owner, gateway, &trace);
@@ -93,7 +86,7 @@ fn route_of<'a>(context: &ExplainContext<'a>, candidate: &RouteCandidate) -> Opt
 }
 
 /// The layers of the Route that takes the request, or else of the listener.
-fn traced_layers(context: &ExplainContext<'_>, gateway: &ObjectKey, trace: &Trace) -> Option<Vec<Layer>> {
+fn traced_layers(context: &ExplainContext<'_>, gateway: &ObjectKey, trace: &Trace) -> Option<Vec<LayerResult>> {
     let listener = format!("{gateway}/{}", trace.listener);
     let Some(winner) = trace.winner() else {
         let gateway = context.adopted()?.outcome.translation.gateway(gateway)?;
@@ -117,21 +110,21 @@ fn traced_layers(context: &ExplainContext<'_>, gateway: &ObjectKey, trace: &Trac
 }
 
 /// The errors and warnings of `layers`, without those on other rules than the one that takes the request.
-fn findings(layers: &[Layer], trace: &Trace) -> Vec<Finding> {
-    let mut findings: Vec<Finding> = layers.iter().flat_map(|layer| layer.findings.clone()).collect();
-    findings.retain(|finding| finding.severity != Severity::Info || finding.acknowledged.is_some());
+fn findings(layers: &[LayerResult], trace: &Trace) -> Vec<Finding> {
+    let mut problems: Vec<Problem> = layers.iter().flat_map(|layer| layer.problems.clone()).collect();
+    problems.retain(|problem| problem.severity != Severity::Info || problem.acknowledged.is_some());
     if let Some(winner) = trace.winner()
         && let Some(route) = &winner.object
     {
-        findings.retain(|finding| {
-            if finding.object.kind == route.kind {
-                return is_about_rule(finding, &route.kind, winner.rule.unwrap_or_default());
+        problems.retain(|problem| {
+            if problem.object.kind == route.kind {
+                return is_of_rule(problem, route, winner.rule.unwrap_or_default());
             }
             // This listener works, so what breaks a listener is about another one of the Route.
-            trace.request.secure && has_code(finding, &HARMLESS)
+            trace.request.secure && problem.columns().means(Effect::RuleStillServes)
         });
     }
-    findings
+    problems.into_iter().map(Finding::from).collect()
 }
 
 /// Removes the names of Envoy's resources, its filters, and the placeholders of the adopted translation.
@@ -233,12 +226,12 @@ fn has_untranslated_rule(route: &RouteFragment, gateway: &ObjectKey) -> bool {
 }
 
 /// The reason of an unknown attachment or IR layer, or else what is never known about another controller.
-fn why_unconfirmed(owner: &Owner, layers: &[Layer]) -> String {
+fn why_unconfirmed(owner: &Owner, layers: &[LayerResult]) -> String {
     let unknown = layers
         .iter()
         .find(|layer| layer.verdict == Verdict::Unknown && layer.name <= LayerName::Ir);
     match unknown {
-        Some(layer) => layer.reason().to_owned(),
+        Some(layer) => layer.summary.clone(),
         None => format!("the plugin can't see the policies and the traffic of {}", owner.label),
     }
 }

@@ -19,6 +19,7 @@ mod connection;
 mod entry_point;
 pub mod filters;
 mod foreign;
+pub mod gaps;
 mod layer4;
 pub mod live;
 pub mod matching;

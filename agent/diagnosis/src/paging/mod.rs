@@ -21,7 +21,7 @@ use gateway_pipeline::PipelineOutput;
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::sources::Sources;
 use gateway_reports::facts::visibility::VisibleObjects;
-use gateway_reports::traffic::findings::routes_with_unknown_health;
+use gateway_reports::traffic::problems::routes_with_unknown_health;
 use kube::runtime::events::EventType;
 use tokio::runtime::Handle;
 use tokio::sync::watch;

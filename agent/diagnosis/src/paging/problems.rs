@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use gateway_findings::report::Severity;
 use gateway_reports::facts::ExplainContext;
-use gateway_reports::traffic::findings::rule_findings;
+use gateway_reports::traffic::problems::rule_findings;
 use gateway_translate::engine::assembly::RouteId;
 
 /// The worst finding on the traffic of one Route.

@@ -9,7 +9,7 @@ pub mod rates;
 pub mod replica_history;
 pub mod roster;
 mod route_traffic;
-mod rule_identity;
+
 mod sampling;
 pub mod service;
 pub mod store;

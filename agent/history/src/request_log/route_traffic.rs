@@ -7,12 +7,12 @@ use gateway_evidence::history::{REMOVED_RULES, RuleHistory};
 use gateway_evidence::requests::RuleRequests;
 use gateway_findings::report::ReportedObject;
 use gateway_pipeline::PipelineOutput;
+use gateway_reports::rule_identity::{RuleIdentity, follow, identities};
 use gateway_translate::decision::RouteFragment;
 use gateway_translate::engine::assembly::RouteId;
 
 use super::backends::RuleBackends;
 use super::moment::Moment;
-use super::rule_identity::{RuleIdentity, follow, identities};
 use super::sampling::Sampling;
 use super::tally::FinishedRequest;
 use super::traffic::Traffic;

@@ -16,7 +16,7 @@ use gateway_findings::words::{age, list};
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::suppression::is_suppressed_on;
 use gateway_reports::traffic::events::describe;
-use gateway_reports::traffic::findings::rule_findings;
+use gateway_reports::traffic::problems::rule_findings;
 use serde::{Deserialize, Serialize};
 
 use super::change::{Change, INTERVAL_SECONDS};

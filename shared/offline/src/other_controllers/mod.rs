@@ -11,7 +11,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::words::list;
 use gateway_pipeline::{self as pipeline, PipelineOutput};
 use gateway_reports::facts::ExplainContext;
-pub use gateway_reports::foreign::layers::{of_object as layers, owner_of};
+pub use gateway_reports::foreign::layers::{owner_of, reported_for_object as layers};
 pub use gateway_reports::foreign::owners::{OtherControllers, Owner};
 use gateway_reports::layers::parent_fault::other_controller;
 use gateway_translate::decision::ParentOutcome;

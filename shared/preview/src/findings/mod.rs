@@ -1,28 +1,22 @@
 //! Compares the findings before and after. Each is listed once, however many objects report it.
 
-use std::collections::BTreeMap;
+mod identity;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_findings::catalogue::{FOREIGN_CLASS, LOSES_AUTHENTICATION};
+use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Finding, Severity};
+use gateway_reports::diagnose;
 use gateway_reports::facts::suppression::is_suppressed_on;
 use gateway_reports::facts::{ExplainContext, evidence_scope};
 use gateway_reports::filter::Filter;
-use gateway_reports::layers;
 use gateway_reports::other_owners::{add_whom_to_ask, has_other_owner};
 
+use self::identity::ProblemIdentity;
 use crate::report::{FindingState, PreviewFinding, RequestChange, Suppression, sort};
 use crate::{drains, same_mistake};
-
-/// What makes two findings the same.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct FindingKey {
-    code: String,
-    object_kind: String,
-    object_key: String,
-    path: Option<String>,
-    cause: String,
-}
 
 /// The findings from before and after: new ones first, then by severity.
 pub fn compare_findings(
@@ -30,28 +24,48 @@ pub fn compare_findings(
     proposed: &ExplainContext<'_>,
     requests: &[RequestChange],
 ) -> Vec<PreviewFinding> {
-    let mut before = all_findings(current);
-    let mut after = all_findings(proposed);
+    let mut by_identity: BTreeMap<ProblemIdentity, [Vec<Problem>; 2]> = BTreeMap::new();
+    for problem in all_problems(current) {
+        let [before, _] = by_identity
+            .entry(ProblemIdentity::of(&problem, current, proposed))
+            .or_default();
+        before.push(problem);
+    }
+    for problem in all_problems(proposed) {
+        let [_, after] = by_identity
+            .entry(ProblemIdentity::of(&problem, proposed, proposed))
+            .or_default();
+        after.push(problem);
+    }
+
+    let mut compared = Vec::new();
+    for [mut before, mut after] in by_identity.into_values() {
+        let unchanged = take_unchanged(&mut before, &mut after);
+        for (context, problems, state) in [
+            (proposed, after, FindingState::New),
+            (proposed, unchanged, FindingState::Unchanged),
+            (current, before, FindingState::Fixed),
+        ] {
+            compared.extend(
+                problems
+                    .into_iter()
+                    .map(|problem| preview_finding(context, problem.into(), state)),
+            );
+        }
+    }
     for finding in requests
         .iter()
         .filter_map(lost_authentication)
         .chain(drains::findings(current, proposed))
     {
-        after.insert(finding_key(&finding), finding);
+        let of_change = preview_finding(proposed, finding, FindingState::New);
+        if !compared.contains(&of_change) {
+            compared.push(of_change);
+        }
     }
-
-    let mut compared = Vec::new();
-    for (key, finding) in after {
-        let state = match before.remove(&key) {
-            Some(_) => FindingState::Unchanged,
-            None => FindingState::New,
-        };
-        compared.push(preview_finding(proposed, finding, state));
-    }
-    for finding in before.into_values() {
-        compared.push(preview_finding(current, finding, FindingState::Fixed));
-    }
-
+    compared.sort_by_cached_key(|PreviewFinding { finding, .. }| {
+        (finding.code.clone(), finding.object.to_string(), finding.path.clone())
+    });
     sort(&mut compared);
     same_mistake::join(compared)
 }
@@ -66,83 +80,79 @@ fn lost_authentication(request: &RequestChange) -> Option<Finding> {
     Some(LOSES_AUTHENTICATION.found(route, cause).fix(LOSES_AUTHENTICATION.fix))
 }
 
-/// The findings of every object that can be explained.
-fn all_findings(context: &ExplainContext<'_>) -> BTreeMap<FindingKey, Finding> {
-    let mut findings: BTreeMap<FindingKey, Finding> = BTreeMap::new();
+/// Removes pairs from the problems with one identity, and returns the later of each. An error that was a warning is new.
+fn take_unchanged(before: &mut Vec<Problem>, after: &mut Vec<Problem>) -> Vec<Problem> {
+    let severity = |problem: &Problem| problem.acknowledged.unwrap_or(problem.severity);
+    let mut unchanged = Vec::new();
+    for needs_same_words in [true, false] {
+        unchanged.extend(after.extract_if(.., |new| {
+            let is_earlier =
+                |old: &Problem| severity(old) <= severity(new) && (!needs_same_words || old.cause == new.cause);
+            before
+                .iter()
+                .position(is_earlier)
+                .map(|index| before.remove(index))
+                .is_some()
+        }));
+    }
+    unchanged
+}
+
+/// The problems of every object that can be explained, without those that are only the effect of another.
+fn all_problems(context: &ExplainContext<'_>) -> Vec<Problem> {
+    // Many objects can report one problem, with their own evidence.
+    let repetition = |problem: &Problem| {
+        (
+            problem.code.number,
+            problem.object.to_string(),
+            problem.path.clone(),
+            problem.cause.clone(),
+            problem.doubt.is_some(),
+        )
+    };
+    let mut problems = BTreeMap::new();
     for (kind, key) in evidence_scope::objects(context, &Filter::default()) {
         // Faults of a referenced object are found through the objects that use it.
         if matches!(kind, ExplainKind::Used(_)) {
             continue;
         }
         let subject = context.subject_of(kind, &key);
-        for mut finding in layers(context, kind, &key).into_iter().flat_map(|layer| layer.findings) {
+        for mut problem in diagnose(context, kind, &key)
+            .into_iter()
+            .flat_map(|layer| layer.problems)
+        {
             // As in `status`, an object of another controller is no error.
-            if finding.acknowledged.unwrap_or(finding.severity) == Severity::Info
-                || finding.code == FOREIGN_CLASS.code()
-            {
+            if problem.acknowledged.unwrap_or(problem.severity) == Severity::Info || problem.code == FOREIGN_CLASS {
                 continue;
             }
-            add_whom_to_ask(context, &subject, &mut finding);
+            add_whom_to_ask(context, &subject, &mut problem);
             // The findings of objects that the caller may not get are removed, but this one is also about their Route.
-            if kind.route().is_some() && has_other_owner(context, &subject, &finding.object) {
-                finding.object = subject.clone();
-                finding.path = None;
+            if kind.route().is_some() && has_other_owner(context, &subject, &problem.object) {
+                problem.object = subject.clone();
+                problem.path = None;
+                problem.caused_by = None;
             }
-            // A finding stays unless every object that reports it acknowledges it.
-            let key = finding_key(&finding);
-            if finding.acknowledged.is_none() || !findings.contains_key(&key) {
-                findings.insert(key, finding);
+            // A problem stays unless every object that reports it acknowledges it.
+            let key = repetition(&problem);
+            if problem.acknowledged.is_none() || !problems.contains_key(&key) {
+                problems.insert(key, problem);
             }
         }
     }
 
-    let repeated: Vec<FindingKey> = findings
-        .keys()
-        .filter(|key| repeats_another(key, &findings))
-        .cloned()
+    let place = |problem: &Problem| (problem.code.number, problem.object.clone(), problem.path.clone());
+    let roots: BTreeSet<_> = problems
+        .values()
+        .filter(|problem| problem.caused_by.is_none())
+        .map(place)
         .collect();
-    for key in &repeated {
-        findings.remove(key);
-    }
-    findings
-}
-
-/// Whether `key` is another of `findings` with a prefix before its cause. A Route reports the fault of its policy so.
-fn repeats_another(key: &FindingKey, findings: &BTreeMap<FindingKey, Finding>) -> bool {
-    let mut cause = key.cause.as_str();
-    while let Some((_, rest)) = cause.split_once(": ") {
-        let without_prefix = FindingKey {
-            cause: rest.to_owned(),
-            ..key.clone()
-        };
-        if findings.contains_key(&without_prefix) {
-            return true;
-        }
-        cause = rest;
-    }
-    false
-}
-
-fn finding_key(finding: &Finding) -> FindingKey {
-    let Finding {
-        code,
-        severity: _,
-        acknowledged: _,
-        object,
-        path,
-        cause,
-        since: _,
-        evidence: _,
-        fix: _,
-        docs: _,
-    } = finding;
-    FindingKey {
-        code: code.clone(),
-        object_kind: object.kind.clone(),
-        object_key: object.key(),
-        path: path.clone(),
-        cause: cause.clone(),
-    }
+    let is_effect = |problem: &Problem| {
+        problem
+            .caused_by
+            .as_ref()
+            .is_some_and(|cause| roots.contains(&place(cause)))
+    };
+    problems.into_values().filter(|problem| !is_effect(problem)).collect()
 }
 
 /// `finding` with its own severity, and whether an annotation suppresses it. A preview judges a change and not whether

@@ -6,7 +6,7 @@ use gateway_api::backend::{Backend, BackendType};
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_findings::catalogue::{BACKEND_INVALID, SPLIT_BACKENDS};
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 use gateway_ir::destination::DestinationSetting;
 use gateway_ir::route::http::HttpRoute;
 use gateway_resources::references::referenced_by_value;
@@ -18,8 +18,8 @@ use serde_json::Value;
 use crate::facts::{ExplainContext, items_at};
 use crate::traffic::rule::ServedRule;
 
-/// The finding for a fallback, session persistence or hashing in a rule whose backends have separate clusters.
-pub(super) fn split_cluster_finding(rule: &ServedRule<'_>) -> Option<Finding> {
+/// The problem for a fallback, session persistence or hashing in a rule whose backends have separate clusters.
+pub(super) fn split_cluster_problem(rule: &ServedRule<'_>) -> Option<Problem> {
     if rule.ir.destination.is_none() || !rule.ir.needs_cluster_per_setting() {
         return None;
     }
@@ -41,8 +41,8 @@ pub(super) fn split_cluster_finding(rule: &ServedRule<'_>) -> Option<Finding> {
 
     let (why, fix) = why_separate(rule.ir);
     let cause = format!("{effect}: the backends need separate Envoy clusters, because {why}");
-    let finding = SPLIT_BACKENDS.found(rule.subject(), cause);
-    Some(finding.at(rule.path(field)).fix(fix))
+    let problem = SPLIT_BACKENDS.problem(rule.subject(), cause);
+    Some(problem.at(rule.path(field)).fix(fix))
 }
 
 fn backends_with_endpoints(route: &HttpRoute) -> impl Iterator<Item = &DestinationSetting> {
@@ -70,12 +70,12 @@ fn is_hash_ignored(route: &HttpRoute) -> bool {
     path_rewrites.any(|other| other != first || route.has_backend_with_external_auth())
 }
 
-/// The findings for the Backends without endpoints that `route` sends traffic to.
-pub(super) fn empty_backend_findings(
+/// The problems for the Backends without endpoints that `route` sends traffic to.
+pub(super) fn empty_backend_problems(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     parent: &ParentDecision,
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     let backends = context.outcome.resources.backends();
     // A Backend that the route may not refer to isn't the route's to report.
     let is_refused = parent
@@ -86,13 +86,13 @@ pub(super) fn empty_backend_findings(
         return Vec::new();
     }
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for key in backends_with_traffic(context, route) {
         if let Some(backend) = backends.get(&key) {
-            findings.extend(without_endpoints(context, backend));
+            problems.extend(without_endpoints(context, backend));
         }
     }
-    findings
+    problems
 }
 
 /// The Backends that the rules of `route` refer to with a weight other than 0.
@@ -113,15 +113,15 @@ fn backends_with_traffic(context: &ExplainContext<'_>, route: &RouteFragment) ->
     keys
 }
 
-/// The finding for a Backend of type Endpoints that has none.
-pub(crate) fn without_endpoints(context: &ExplainContext<'_>, backend: &Backend) -> Option<Finding> {
+/// The problem for a Backend of type Endpoints that has none.
+pub(crate) fn without_endpoints(context: &ExplainContext<'_>, backend: &Backend) -> Option<Problem> {
     if !is_empty(backend) {
         return None;
     }
     let cause = "the Backend has no endpoints, so traffic to it fails";
     let fix = "add `endpoints`, or set `type` to KubernetesService or DynamicResolver";
-    let finding = BACKEND_INVALID.found(context.subject(Backend::KIND, &backend.key()), cause);
-    Some(finding.at("spec.endpoints").fix(fix))
+    let problem = BACKEND_INVALID.problem(context.subject(Backend::KIND, &backend.key()), cause);
+    Some(problem.at("spec.endpoints").fix(fix))
 }
 
 fn is_empty(backend: &Backend) -> bool {

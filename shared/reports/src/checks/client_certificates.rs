@@ -3,7 +3,8 @@
 use gateway_api::raw_object::RawObject;
 use gateway_findings::catalogue::CERTIFICATE_NOT_OPTIONAL;
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use serde_json::Value;
 
 use crate::facts::value_at;
@@ -11,8 +12,8 @@ use crate::facts::value_at;
 /// The fields of `clientValidation` with which Envoy rejects clients that have no certificate.
 const FIELDS_REQUIRING_CERTIFICATE: [&str; 3] = ["subjectAltNames", "certificateHashes", "spkiHashes"];
 
-/// A finding for each field of `policy` that contradicts mode `VerifyIfGiven`.
-pub(super) fn not_optional(subject: &ReportedObject, policy: &RawObject) -> Vec<Finding> {
+/// A problem for each field of `policy` that contradicts mode `VerifyIfGiven`.
+pub(super) fn not_optional(subject: &ReportedObject, policy: &RawObject) -> Vec<Problem> {
     let Some(validation) = value_at(&policy.spec, "tls.clientValidation") else {
         return Vec::new();
     };
@@ -24,24 +25,24 @@ pub(super) fn not_optional(subject: &ReportedObject, policy: &RawObject) -> Vec<
         _ => return Vec::new(),
     };
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for field in FIELDS_REQUIRING_CERTIFICATE {
         if validation.get(field).is_some_and(has_entries) {
-            findings.push(contradiction_finding(subject, optional_setting, field));
+            problems.push(contradiction_problem(subject, optional_setting, field));
         }
     }
-    findings
+    problems
 }
 
-/// The finding for a `field` that requires a certificate despite `optional_setting`.
-fn contradiction_finding(subject: &ReportedObject, optional_setting: &str, field: &str) -> Finding {
+/// The problem for a `field` that requires a certificate despite `optional_setting`.
+fn contradiction_problem(subject: &ReportedObject, optional_setting: &str, field: &str) -> Problem {
     let path = format!("spec.tls.clientValidation.{field}");
     let cause =
         format!("Envoy rejects clients without a certificate despite `{optional_setting}`, because {field} is set");
     let require_certificate = Fix::set(subject, "spec.tls.clientValidation.mode", "RequireAndVerify");
     let remove_field = Fix::remove(subject, &path).with("to accept clients without a certificate");
     CERTIFICATE_NOT_OPTIONAL
-        .found(subject.clone(), cause)
+        .problem(subject.clone(), cause)
         .at(path)
         .fix(require_certificate)
         .fix(remove_field)

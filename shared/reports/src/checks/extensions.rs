@@ -6,7 +6,8 @@ use gateway_api::raw_object::RawObject;
 use gateway_findings::catalogue::{
     EXTENSION_VALUE_OUTDATED, FindingType, PROXY_FIELD_DEPRECATED, PROXY_SETTING_IGNORED,
 };
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_translate::fleets::envoy_proxy::{self, INVALID_FIELD};
 use gateway_translate::fleets::fleet::GatewayContext;
 use serde_json::Value;
@@ -17,17 +18,17 @@ use crate::facts::{ExplainContext, items_at};
 const MAX_SOURCE_RANGES: usize = 64;
 const MAX_WASM_NAME_LENGTH: usize = 253;
 
-/// The findings for the effective EnvoyProxy of a Gateway.
-pub(crate) fn envoy_proxy_findings(context: &ExplainContext<'_>, gateway: &GatewayContext) -> Vec<Finding> {
+/// The problems for the effective EnvoyProxy of a Gateway.
+pub(crate) fn envoy_proxy_problems(context: &ExplainContext<'_>, gateway: &GatewayContext) -> Vec<Problem> {
     let Some(proxy) = &gateway.envoy_proxy else {
         return Vec::new();
     };
-    let finding = |definition, path, cause: &str| proxy_field_finding(context, gateway, definition, path, cause);
+    let problem = |definition, path, cause: &str| proxy_field_problem(context, gateway, definition, path, cause);
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for warning in &gateway.envoy_proxy_warnings {
         if warning.reason == INVALID_FIELD {
-            findings.push(finding(
+            problems.push(problem(
                 PROXY_SETTING_IGNORED,
                 warning.path.to_string(),
                 &warning.message,
@@ -35,33 +36,33 @@ pub(crate) fn envoy_proxy_findings(context: &ExplainContext<'_>, gateway: &Gatew
         }
     }
     for field in envoy_proxy::deprecated(&proxy.spec) {
-        findings.push(finding(PROXY_FIELD_DEPRECATED, field.path.to_string(), &field.message));
+        problems.push(problem(PROXY_FIELD_DEPRECATED, field.path.to_string(), &field.message));
     }
     for (path, cause) in outdated_values(&proxy.spec) {
-        findings.push(finding(EXTENSION_VALUE_OUTDATED, path, &cause));
+        problems.push(problem(EXTENSION_VALUE_OUTDATED, path, &cause));
     }
-    findings
+    problems
 }
 
-/// The finding for the field `path` of the effective EnvoyProxy. It is on the Gateway, unless that has its own EnvoyProxy.
-fn proxy_field_finding(
+/// The problem for the field `path` of the effective EnvoyProxy. It is on the Gateway, unless that has its own EnvoyProxy.
+fn proxy_field_problem(
     context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     definition: FindingType,
     path: String,
     cause: &str,
-) -> Finding {
-    let finding = match &gateway.own_envoy_proxy {
+) -> Problem {
+    let problem = match &gateway.own_envoy_proxy {
         Some(key) => {
             let object = context.subject("EnvoyProxy", key);
-            definition.found(object, format!("{path}: {cause}")).at(path)
+            definition.problem(object, format!("{path}: {cause}")).at(path)
         }
         None => {
             let object = context.subject("Gateway", &gateway.gateway.key());
-            definition.found(object, format!("{path} of its EnvoyProxy: {cause}"))
+            definition.problem(object, format!("{path} of its EnvoyProxy: {cause}"))
         }
     };
-    finding.fix(definition.fix)
+    problem.fix(definition.fix)
 }
 
 /// The path of each value that Envoy Gateway 1.10 rejects, and why.
@@ -93,9 +94,9 @@ fn outdated_values(spec: &EnvoyProxySpec) -> Vec<(String, String)> {
     found
 }
 
-/// A finding for each Wasm module of an EnvoyExtensionPolicy whose name is too long for Envoy Gateway 1.10.
-pub(super) fn long_wasm_names(subject: &ReportedObject, policy: &RawObject) -> Vec<Finding> {
-    let mut findings = Vec::new();
+/// A problem for each Wasm module of an EnvoyExtensionPolicy whose name is too long for Envoy Gateway 1.10.
+pub(super) fn long_wasm_names(subject: &ReportedObject, policy: &RawObject) -> Vec<Problem> {
+    let mut problems = Vec::new();
     for (index, module) in items_at(&policy.spec, "wasm").iter().enumerate() {
         let name = module.get("name").and_then(Value::as_str).unwrap_or_default();
         if name.chars().count() <= MAX_WASM_NAME_LENGTH {
@@ -104,8 +105,8 @@ pub(super) fn long_wasm_names(subject: &ReportedObject, policy: &RawObject) -> V
         let path = format!("spec.wasm[{index}].name");
         let cause =
             format!("{path} is longer than the {MAX_WASM_NAME_LENGTH} characters that Envoy Gateway 1.10 allows");
-        let finding = EXTENSION_VALUE_OUTDATED.found(subject.clone(), cause);
-        findings.push(finding.at(path).fix("shorten the name"));
+        let problem = EXTENSION_VALUE_OUTDATED.problem(subject.clone(), cause);
+        problems.push(problem.at(path).fix("shorten the name"));
     }
-    findings
+    problems
 }

@@ -4,7 +4,8 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawKind::BackendTrafficPolicy;
 use gateway_findings::catalogue::UNREACHABLE_SETTING;
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use serde_json::Value;
 
 use super::paths::forwards;
@@ -13,13 +14,13 @@ use crate::traffic::rule::ServedRule;
 
 const FILTER_KIND: &str = "HTTPRouteFilter";
 
-/// A finding for each filter of the rule that Envoy doesn't apply.
-pub(super) fn unused(rule: &ServedRule<'_>) -> Vec<Finding> {
+/// A problem for each filter of the rule that Envoy doesn't apply.
+pub(super) fn unused(rule: &ServedRule<'_>) -> Vec<Problem> {
     [hidden_by_response(rule), replaced_credentials(rule)].concat()
 }
 
-/// A finding for each `credentialInjection` but the last, since a rule injects only its last credential.
-fn replaced_credentials(rule: &ServedRule<'_>) -> Vec<Finding> {
+/// A problem for each `credentialInjection` but the last, since a rule injects only its last credential.
+fn replaced_credentials(rule: &ServedRule<'_>) -> Vec<Problem> {
     if rule.ir.credential_injection.is_none() {
         return Vec::new();
     }
@@ -36,7 +37,7 @@ fn replaced_credentials(rule: &ServedRule<'_>) -> Vec<Finding> {
         return Vec::new();
     };
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for (index, filter) in injecting {
         if filter == last_filter {
             continue;
@@ -44,17 +45,17 @@ fn replaced_credentials(rule: &ServedRule<'_>) -> Vec<Finding> {
         let cause = format!(
             "`credentialInjection` has no effect: a rule injects only its last credential, that of filters[{last_index}]"
         );
-        let finding = UNREACHABLE_SETTING
-            .found(filters.object.clone(), cause)
+        let problem = UNREACHABLE_SETTING
+            .problem(filters.object.clone(), cause)
             .at(format!("{}[{index}]", filters.path))
             .fix("keep one `credentialInjection` for each rule");
-        findings.push(finding);
+        problems.push(problem);
     }
-    findings
+    problems
 }
 
-/// The finding for a rate limit on a Route that forwards nothing. A policy that also covers other traffic works as meant.
-pub(super) fn rate_limit(rule: &ServedRule<'_>) -> Option<Finding> {
+/// The problem for a rate limit on a Route that forwards nothing. A policy that also covers other traffic works as meant.
+pub(super) fn rate_limit(rule: &ServedRule<'_>) -> Option<Problem> {
     let is_limited = rule
         .ir
         .traffic
@@ -72,7 +73,7 @@ pub(super) fn rate_limit(rule: &ServedRule<'_>) -> Option<Finding> {
     let fix = "remove `rateLimit`, or send the response from a backend";
     Some(
         UNREACHABLE_SETTING
-            .found(setting.object, cause)
+            .problem(setting.object, cause)
             .at(setting.path)
             .fix(fix),
     )
@@ -100,7 +101,7 @@ fn targets_only_the_route(rule: &ServedRule<'_>, policy: &ReportedObject) -> boo
 }
 
 /// The filters that would change the response, if it weren't a direct response.
-fn hidden_by_response(rule: &ServedRule<'_>) -> Vec<Finding> {
+fn hidden_by_response(rule: &ServedRule<'_>) -> Vec<Problem> {
     if rule.ir.direct_response.is_none() {
         return Vec::new();
     }
@@ -113,7 +114,7 @@ fn hidden_by_response(rule: &ServedRule<'_>) -> Vec<Finding> {
         return Vec::new();
     };
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for (index, filter) in filters.iter().enumerate() {
         let path = format!("{}[{index}]", field.path);
         let (name, fix) = match filter.get("type").and_then(Value::as_str) {
@@ -127,9 +128,14 @@ fn hidden_by_response(rule: &ServedRule<'_>) -> Vec<Finding> {
             _ => continue,
         };
         let cause = format!("the {name} has no effect: Envoy sends the direct response of filters[{response_index}]");
-        findings.push(UNREACHABLE_SETTING.found(field.object.clone(), cause).at(path).fix(fix));
+        problems.push(
+            UNREACHABLE_SETTING
+                .problem(field.object.clone(), cause)
+                .at(path)
+                .fix(fix),
+        );
     }
-    findings
+    problems
 }
 
 /// Whether `filter` refers to an HTTPRouteFilter that has `field`.

@@ -6,7 +6,8 @@ use gateway_api::backend::http3::BackendHttp3Mode;
 use gateway_api::raw_object::{RawKind, RawObject};
 use gateway_findings::catalogue::HTTP3_NOT_USED;
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_ir::traffic::ClusterTrafficFeatures;
 use gateway_translate::policies::attachment::decision::reason;
 use gateway_translate::status::policies::decisions;
@@ -14,8 +15,8 @@ use gateway_translate::status::policies::decisions;
 use crate::facts::ExplainContext;
 use crate::traffic::rule::ServedRule;
 
-/// A finding for each such backend of `policy`.
-pub(super) fn not_used(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObject) -> Vec<Finding> {
+/// A problem for each such backend of `policy`.
+pub(super) fn not_used(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObject) -> Vec<Problem> {
     let mut causes = BTreeSet::new();
     for decision in decisions(&context.outcome.translation, policy) {
         for warning in &decision.warnings {
@@ -25,25 +26,25 @@ pub(super) fn not_used(context: &ExplainContext<'_>, subject: &ReportedObject, p
         }
     }
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for cause in causes {
-        let finding = HTTP3_NOT_USED
-            .found(subject.clone(), cause.clone())
+        let problem = HTTP3_NOT_USED
+            .problem(subject.clone(), cause.clone())
             .at("spec.http3")
             .fix("change the backend's TLS settings, for example with a BackendTLSPolicy")
             .fix(Fix::remove(subject, "spec.http3"));
-        findings.push(finding);
+        problems.push(problem);
     }
-    findings
+    problems
 }
 
-/// The finding for `http3` that another setting of the rule's merged policies turns off.
-pub(super) fn excluded(rule: &ServedRule<'_>) -> Option<Finding> {
+/// The problem for `http3` that another setting of the rule's merged policies turns off.
+pub(super) fn excluded(rule: &ServedRule<'_>) -> Option<Problem> {
     let destination = rule.ir.destination.as_deref()?;
     if let Some(traffic) = &rule.ir.traffic
-        && let Some(finding) = excluded_in_cluster(rule, &traffic.cluster, rule.ir.use_client_protocol)
+        && let Some(problem) = excluded_in_cluster(rule, &traffic.cluster, rule.ir.use_client_protocol)
     {
-        return Some(finding);
+        return Some(problem);
     }
 
     // The clusters that the rule shares with other routes have their own settings.
@@ -54,20 +55,20 @@ pub(super) fn excluded(rule: &ServedRule<'_>) -> Option<Finding> {
             .any(|reference| reference.name == cluster.name);
         if is_used
             && let Some(traffic) = &cluster.traffic
-            && let Some(finding) = excluded_in_cluster(rule, traffic, cluster.use_client_protocol)
+            && let Some(problem) = excluded_in_cluster(rule, traffic, cluster.use_client_protocol)
         {
-            return Some(finding);
+            return Some(problem);
         }
     }
     None
 }
 
-/// The finding for one cluster of `rule`, if a policy asks for HTTP/3 and the cluster's settings exclude it.
+/// The problem for one cluster of `rule`, if a policy asks for HTTP/3 and the cluster's settings exclude it.
 fn excluded_in_cluster(
     rule: &ServedRule<'_>,
     cluster: &ClusterTrafficFeatures,
     use_client_protocol: Option<bool>,
-) -> Option<Finding> {
+) -> Option<Problem> {
     // Look up the policy only if HTTP/3 is off and something could have turned it off.
     let may_be_excluded = cluster.http3.is_none()
         && cluster
@@ -85,6 +86,6 @@ fn excluded_in_cluster(
 
     let cause = format!("HTTP/3 is off and requests use TCP, because `http3` can't be used with {obstacle}");
     let remove_http3 = Fix::remove(&setting.object, &setting.path);
-    let finding = HTTP3_NOT_USED.found(setting.object, cause).at(setting.path);
-    Some(finding.fix("change the other setting").fix(remove_http3))
+    let problem = HTTP3_NOT_USED.problem(setting.object, cause).at(setting.path);
+    Some(problem.fix("change the other setting").fix(remove_http3))
 }

@@ -65,7 +65,7 @@ pub(super) enum Scope {
     Gateway,
 }
 
-/// A limit as the IR has it. Its field is only looked up for a finding.
+/// A limit as the IR has it. Its field is only looked up for a problem.
 pub(super) struct Limit {
     pub(super) name: &'static str,
     pub(super) amount: Amount,

@@ -20,18 +20,19 @@ mod unreachable;
 use std::collections::BTreeMap;
 
 use gateway_api::raw_object::{RawKind, RawObject};
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 
 use crate::facts::ExplainContext;
 use crate::traffic::rule::ServedRule;
 
-/// The findings for `route` under `parent`.
-pub(crate) fn route_findings(
+/// The problems for `route` under `parent`.
+pub(crate) fn route_problems(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     parent: &ParentDecision,
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     let ParentOutcome::Ours { gateway, ir_key, .. } = &parent.outcome else {
         return Vec::new();
     };
@@ -39,39 +40,39 @@ pub(crate) fn route_findings(
         return Vec::new();
     };
 
-    let mut findings = bypass::forward_auth::route_findings(context, route, parent);
-    findings.extend(certificate::route_findings(context, gateway, parent));
-    findings.extend(certificate::expiry::route_findings(context, gateway, parent));
-    findings.extend(backends::empty_backend_findings(context, route, parent));
-    findings.extend(ports::container_port(context, route, parent));
-    findings.extend(bypass::findings(context, route, parent, ir_key));
+    let mut problems = bypass::forward_auth::route_problems(context, route, parent);
+    problems.extend(certificate::route_problems(context, gateway, parent));
+    problems.extend(certificate::expiry::route_problems(context, gateway, parent));
+    problems.extend(backends::empty_backend_problems(context, route, parent));
+    problems.extend(ports::container_port(context, route, parent));
+    problems.extend(bypass::problems(context, route, parent, ir_key));
     for rule in ServedRule::at_parent(context, route, parent) {
-        findings.extend(paths::literal_star(&rule));
-        findings.extend(backends::split_cluster_finding(&rule));
-        findings.extend(filters::unused(&rule));
-        findings.extend(redirect::finding(&rule, gateway));
-        findings.extend(setting_findings(&rule, ir_key));
+        problems.extend(paths::literal_star(&rule));
+        problems.extend(backends::split_cluster_problem(&rule));
+        problems.extend(filters::unused(&rule));
+        problems.extend(redirect::problem(&rule, gateway));
+        problems.extend(setting_problems(&rule, ir_key));
     }
-    findings
+    problems
 }
 
-/// The findings for the policy `subject`.
-pub(crate) fn policy_findings(
+/// The problems for the policy `subject`.
+pub(crate) fn policy_problems(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     policy: &RawObject,
-) -> Vec<Finding> {
-    let mut findings = bypass::forward_auth::policy_findings(context, subject, policy);
+) -> Vec<Problem> {
+    let mut problems = bypass::forward_auth::policy_problems(context, subject, policy);
     if policy.id.kind != RawKind::SecurityPolicy {
-        findings.extend(targets::without_effect(context, subject, policy));
-        findings.extend(http3::not_used(context, subject, policy));
+        problems.extend(targets::without_effect(context, subject, policy));
+        problems.extend(http3::not_used(context, subject, policy));
     }
     if policy.id.kind == RawKind::ClientTrafficPolicy {
-        findings.extend(ports::conflicting_socket_settings(context, subject, policy));
-        findings.extend(client_certificates::not_optional(subject, policy));
+        problems.extend(ports::conflicting_socket_settings(context, subject, policy));
+        problems.extend(client_certificates::not_optional(subject, policy));
     }
     if policy.id.kind == RawKind::EnvoyExtensionPolicy {
-        findings.extend(extensions::long_wasm_names(subject, policy));
+        problems.extend(extensions::long_wasm_names(subject, policy));
     }
 
     let is_checked_by_rule = matches!(
@@ -80,32 +81,32 @@ pub(crate) fn policy_findings(
     );
     if is_checked_by_rule {
         let by_object = context
-            .policy_findings
-            .get_or_init(|| setting_findings_by_object(context));
+            .policy_problems
+            .get_or_init(|| setting_problems_by_object(context));
         if let Some(from_rules) = by_object.get(subject) {
-            findings.extend_from_slice(from_rules);
+            problems.extend_from_slice(from_rules);
         }
     }
-    findings
+    problems
 }
 
-/// The findings for the settings that apply to `rule`, which are on the Route or on a policy.
-fn setting_findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
-    let mut findings = security::findings(rule, ir_key);
-    findings.extend(bypass::displaced_policy::finding(rule));
-    findings.extend(paths::unmatched_oidc_paths(rule));
-    findings.extend(unreachable::findings(rule, ir_key));
-    findings.extend(protocols::findings(rule, ir_key));
-    findings.extend(ports::chosen_client_address(rule, ir_key));
-    findings.extend(http3::excluded(rule));
-    findings.extend(filters::rate_limit(rule));
-    findings.extend(response_override::findings(rule, ir_key));
-    findings
+/// The problems for the settings that apply to `rule`, which are on the Route or on a policy.
+fn setting_problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
+    let mut problems = security::problems(rule, ir_key);
+    problems.extend(bypass::displaced_policy::problem(rule));
+    problems.extend(paths::unmatched_oidc_paths(rule));
+    problems.extend(unreachable::problems(rule, ir_key));
+    problems.extend(protocols::problems(rule, ir_key));
+    problems.extend(ports::chosen_client_address(rule, ir_key));
+    problems.extend(http3::excluded(rule));
+    problems.extend(filters::rate_limit(rule));
+    problems.extend(response_override::problems(rule, ir_key));
+    problems
 }
 
-/// The findings for the settings of all rules, by the object that has the setting. Policies can be merged, so they are
+/// The problems for the settings of all rules, by the object that has the setting. Policies can be merged, so they are
 /// checked as they apply to each rule.
-fn setting_findings_by_object(context: &ExplainContext<'_>) -> BTreeMap<ReportedObject, Vec<Finding>> {
+fn setting_problems_by_object(context: &ExplainContext<'_>) -> BTreeMap<ReportedObject, Vec<Problem>> {
     let mut by_object = BTreeMap::new();
     for route in context.outcome.translation.routes.values() {
         for parent in &route.parents {
@@ -113,23 +114,23 @@ fn setting_findings_by_object(context: &ExplainContext<'_>) -> BTreeMap<Reported
                 continue;
             };
             for rule in ServedRule::at_parent(context, route, parent) {
-                add_new_findings(&mut by_object, setting_findings(&rule, ir_key));
+                add_new_problems(&mut by_object, setting_problems(&rule, ir_key));
             }
-            add_new_findings(&mut by_object, ports::container_port(context, route, parent));
+            add_new_problems(&mut by_object, ports::container_port(context, route, parent));
         }
     }
     by_object
 }
 
-/// Adds each of `findings` to its object, unless that has a finding with the same code and field.
-fn add_new_findings(by_object: &mut BTreeMap<ReportedObject, Vec<Finding>>, findings: Vec<Finding>) {
-    for finding in findings {
-        let known = by_object.entry(finding.object.clone()).or_default();
+/// Adds each of `problems` to its object, unless that has a problem with the same code and field.
+fn add_new_problems(by_object: &mut BTreeMap<ReportedObject, Vec<Problem>>, problems: Vec<Problem>) {
+    for problem in problems {
+        let known = by_object.entry(problem.object.clone()).or_default();
         let is_duplicate = known
             .iter()
-            .any(|other| other.code == finding.code && other.path == finding.path);
+            .any(|other| other.code == problem.code && other.path == problem.path);
         if !is_duplicate {
-            known.push(finding);
+            known.push(problem);
         }
     }
 }

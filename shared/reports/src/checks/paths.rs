@@ -6,7 +6,7 @@ use std::sync::Arc;
 use gateway_api::raw_object::RawKind;
 use gateway_findings::catalogue::{LITERAL_STAR, OIDC_PATH_NOT_MATCHED};
 use gateway_findings::fix::Fix;
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::route::string_match::has_path_prefix;
@@ -24,23 +24,23 @@ pub(super) enum PathLookup<'f> {
 }
 
 /// The paths of an OIDC policy that Envoy doesn't match as they are written.
-pub(super) fn unmatched_oidc_paths(rule: &ServedRule<'_>) -> Vec<Finding> {
+pub(super) fn unmatched_oidc_paths(rule: &ServedRule<'_>) -> Vec<Problem> {
     let Some(oidc) = rule.ir.security.as_ref().and_then(|security| security.oidc.as_deref()) else {
         return Vec::new();
     };
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     if oidc.redirect_path.contains("%REQ(")
         && let Some(setting) = rule.setting(RawKind::SecurityPolicy, "spec.oidc.redirectURL")
     {
         let cause = format!("logins fail: no request has the path {}", oidc.redirect_path);
-        findings.push(oidc_path_finding(setting, cause));
+        problems.push(oidc_path_problem(setting, cause));
     }
-    findings.extend(unmatched_logout_path(rule, &oidc.logout_path));
-    findings
+    problems.extend(unmatched_logout_path(rule, &oidc.logout_path));
+    problems
 }
 
-/// The finding for a logout `path` that no request can have, or that differs from the one in the policy.
-fn unmatched_logout_path(rule: &ServedRule<'_>, path: &str) -> Option<Finding> {
+/// The problem for a logout `path` that no request can have, or that differs from the one in the policy.
+fn unmatched_logout_path(rule: &ServedRule<'_>, path: &str) -> Option<Problem> {
     let setting = rule.setting(RawKind::SecurityPolicy, "spec.oidc.logoutPath")?;
     let cause = if !path.starts_with('/') || path.contains(['?', '#']) {
         format!("users can't log out: no request has the path {path}")
@@ -49,12 +49,12 @@ fn unmatched_logout_path(rule: &ServedRule<'_>, path: &str) -> Option<Finding> {
     } else {
         return None;
     };
-    Some(oidc_path_finding(setting, cause))
+    Some(oidc_path_problem(setting, cause))
 }
 
-fn oidc_path_finding(setting: Setting, cause: String) -> Finding {
+fn oidc_path_problem(setting: Setting, cause: String) -> Problem {
     OIDC_PATH_NOT_MATCHED
-        .found(setting.object, cause)
+        .problem(setting.object, cause)
         .at(setting.path)
         .fix(OIDC_PATH_NOT_MATCHED.fix)
 }
@@ -153,8 +153,8 @@ pub(super) fn has_conditions(route: &HttpRoute) -> bool {
     !(route.header_matches.is_empty() && route.query_param_matches.is_empty() && route.cookie_matches.is_empty())
 }
 
-/// The finding for a `*` in a prefix or exact path.
-pub(super) fn literal_star(rule: &ServedRule<'_>) -> Option<Finding> {
+/// The problem for a `*` in a prefix or exact path.
+pub(super) fn literal_star(rule: &ServedRule<'_>) -> Option<Problem> {
     let path_match = rule.ir.path_match.as_ref()?;
     let value = path_match.prefix.as_deref().or(path_match.exact.as_deref())?;
     if !value.contains('*') {
@@ -173,7 +173,7 @@ pub(super) fn literal_star(rule: &ServedRule<'_>) -> Option<Finding> {
     };
 
     let cause = format!("the `*` in {value} isn't a wildcard: it only matches a literal `*` in the URL");
-    Some(LITERAL_STAR.found(rule.subject(), cause).at(field).fix(fix))
+    Some(LITERAL_STAR.problem(rule.subject(), cause).at(field).fix(fix))
 }
 
 /// The field among the rule's matches that has the path `value`, ignoring trailing slashes.

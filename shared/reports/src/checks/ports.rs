@@ -6,8 +6,9 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawKind::{BackendTrafficPolicy, ClientTrafficPolicy};
 use gateway_api::raw_object::RawObject;
 use gateway_findings::catalogue::{CLIENT_CHOOSES_ADDRESS, CONTAINER_PORT_SENT, SETTING_OF_PORT};
+use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::report::ReportedObject;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::listener::layer4::Layer4Route;
 use gateway_ir::route::http::HttpRoute;
@@ -67,17 +68,17 @@ fn sockets(xds: &Xds) -> Vec<Socket<'_>> {
     http.chain(tcp).collect()
 }
 
-/// A finding for each socket setting of `policy` that another listener on the same port doesn't share.
+/// A problem for each socket setting of `policy` that another listener on the same port doesn't share.
 pub(super) fn conflicting_socket_settings(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     policy: &RawObject,
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     let resources = &context.outcome.resources;
     let translation = &context.outcome.translation;
     let ancestors = PolicyAncestors { resources, translation }.of(policy);
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for (setting_index, fields) in FIELDS.into_iter().enumerate() {
         let Some(field) = fields.iter().find(|field| value_at(&policy.spec, field).is_some()) else {
             continue;
@@ -91,10 +92,10 @@ pub(super) fn conflicting_socket_settings(
         let cause = format!(
             "spec.{field} applies to all of port {port}, and listener {other} there doesn't have the same value"
         );
-        let finding = SETTING_OF_PORT.found(subject.clone(), cause);
-        findings.push(finding.at(format!("spec.{field}")).fix(SETTING_OF_PORT.fix));
+        let problem = SETTING_OF_PORT.problem(subject.clone(), cause);
+        problems.push(problem.at(format!("spec.{field}")).fix(SETTING_OF_PORT.fix));
     }
-    findings
+    problems
 }
 
 /// The port and IR name of a listener that shares its port with a listener of `ancestor`, but has another value for
@@ -139,12 +140,12 @@ fn gateway_of<'c>(context: &ExplainContext<'c>, key: &ObjectKey) -> Option<&'c G
     Some(gateway)
 }
 
-/// The findings for the settings of `route` that tell a backend a container port other than the listener's port.
+/// The problems for the settings of `route` that tell a backend a container port other than the listener's port.
 pub(super) fn container_port(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     parent: &ParentDecision,
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
         return Vec::new();
     };
@@ -152,12 +153,12 @@ pub(super) fn container_port(
         return Vec::new();
     };
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for rule in ServedRule::at_parent(context, route, parent) {
         if rule.ir.destination.is_some()
             && let Some(ports) = port_mapping(xds, rule.listener)
         {
-            add_container_port_findings(&rule, ports, &mut findings);
+            add_container_port_problems(&rule, ports, &mut problems);
         }
     }
     for (listener, served) in parent.layer4_routes() {
@@ -166,18 +167,18 @@ pub(super) fn container_port(
             && let Some(policy) = policy_with_proxy_protocol(context, route)
         {
             push_if_new(
-                &mut findings,
-                ports.finding(policy, PROXY_PROTOCOL.to_owned(), PROXY_HEADER),
+                &mut problems,
+                ports.problem(policy, PROXY_PROTOCOL.to_owned(), PROXY_HEADER),
             );
         }
     }
-    findings
+    problems
 }
 
-/// Adds a finding for each way in which an HTTP rule sends the local port: a PROXY header, or a request header.
-fn add_container_port_findings(rule: &ServedRule<'_>, ports: PortMapping, findings: &mut Vec<Finding>) {
+/// Adds a problem for each way in which an HTTP rule sends the local port: a PROXY header, or a request header.
+fn add_container_port_problems(rule: &ServedRule<'_>, ports: PortMapping, problems: &mut Vec<Problem>) {
     if let Some(setting) = rule.setting(BackendTrafficPolicy, PROXY_PROTOCOL) {
-        push_if_new(findings, ports.finding(setting.object, setting.path, PROXY_HEADER));
+        push_if_new(problems, ports.problem(setting.object, setting.path, PROXY_HEADER));
     }
     for header in &rule.ir.add_request_headers {
         let has_local_port = header
@@ -186,14 +187,14 @@ fn add_container_port_findings(rule: &ServedRule<'_>, ports: PortMapping, findin
             .any(|value| value.as_str().contains("%DOWNSTREAM_LOCAL_PORT%"));
         if has_local_port {
             let carrier = format!("the header {}", header.name);
-            push_if_new(findings, ports.finding(rule.subject(), rule.path("filters"), &carrier));
+            push_if_new(problems, ports.problem(rule.subject(), rule.path("filters"), &carrier));
         }
     }
 }
 
-fn push_if_new(findings: &mut Vec<Finding>, finding: Finding) {
-    if !findings.contains(&finding) {
-        findings.push(finding);
+fn push_if_new(problems: &mut Vec<Problem>, problem: Problem) {
+    if !problems.contains(&problem) {
+        problems.push(problem);
     }
 }
 
@@ -205,12 +206,12 @@ struct PortMapping {
 }
 
 impl PortMapping {
-    /// The finding for the field `path` of `object`, which sends the container port in `carrier`.
-    fn finding(self, object: ReportedObject, path: String, carrier: &str) -> Finding {
+    /// The problem for the field `path` of `object`, which sends the container port in `carrier`.
+    fn problem(self, object: ReportedObject, path: String, carrier: &str) -> Problem {
         let Self { listener, container } = self;
         let cause = format!("{carrier} has the container port {container} instead of the listener's port {listener}");
         CONTAINER_PORT_SENT
-            .found(object, cause)
+            .problem(object, cause)
             .at(path)
             .fix(CONTAINER_PORT_SENT.fix)
     }
@@ -244,8 +245,8 @@ fn policy_with_proxy_protocol(context: &ExplainContext<'_>, route: &RouteFragmen
     None
 }
 
-/// The finding for a rule that depends on the client address, on a listener that lets every client name its own.
-pub(super) fn chosen_client_address(rule: &ServedRule<'_>, ir_key: &str) -> Option<Finding> {
+/// The problem for a rule that depends on the client address, on a listener that lets every client name its own.
+pub(super) fn chosen_client_address(rule: &ServedRule<'_>, ir_key: &str) -> Option<Problem> {
     let protection = protection_by_address(rule.ir)?;
     let listener = http_listener(rule.context, ir_key, &rule.listener.ir_name)?;
     let SpoofableAddress { path, why, fix } = spoofable_address(listener)?;
@@ -253,7 +254,7 @@ pub(super) fn chosen_client_address(rule: &ServedRule<'_>, ir_key: &str) -> Opti
     let cause = format!("{why}, and bypass {protection} of {}", rule.subject());
     Some(
         CLIENT_CHOOSES_ADDRESS
-            .found(setting.object, cause)
+            .problem(setting.object, cause)
             .at(setting.path)
             .fix(fix),
     )

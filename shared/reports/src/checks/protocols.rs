@@ -4,7 +4,7 @@ use gateway_api::envoy_extension_policy::ext_proc::ExtProcBodyProcessingMode;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::raw_object::RawKind::{BackendTrafficPolicy, ClientTrafficPolicy, EnvoyExtensionPolicy};
 use gateway_findings::catalogue::UNREACHABLE_SETTING;
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 use gateway_ir::destination::DestinationSetting;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::traffic::TrafficFeatures;
@@ -15,8 +15,8 @@ use crate::traffic::rule::ServedRule;
 
 const LIMIT_ONLY: &str = "set `requestBuffer.mode: LimitOnly` for this Route";
 
-/// The findings for the protocols of a rule that forwards requests.
-pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
+/// The problems for the protocols of a rule that forwards requests.
+pub(super) fn problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
     if !forwards(rule.ir) {
         return Vec::new();
     }
@@ -27,25 +27,25 @@ pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
         return Vec::new();
     };
 
-    let mut findings = Vec::new();
-    findings.extend(grpc_over_http1(rule, xds, listener));
+    let mut problems = Vec::new();
+    problems.extend(grpc_over_http1(rule, xds, listener));
     if let Some(traffic) = rule.ir.traffic.as_deref() {
         match refused_websockets(rule, traffic) {
-            Some(finding) => findings.push(finding),
-            None => findings.extend(dropped_trailers(rule, traffic, listener)),
+            Some(problem) => problems.push(problem),
+            None => problems.extend(dropped_trailers(rule, traffic, listener)),
         }
-        findings.extend(unauthorized_upgrades(rule, traffic));
+        problems.extend(unauthorized_upgrades(rule, traffic));
     }
-    findings.extend(processed_upgrades(rule, ir_key));
-    findings
+    problems.extend(processed_upgrades(rule, ir_key));
+    problems
 }
 
-/// A finding at the field `path` of the rule's BackendTrafficPolicy.
-fn at_policy(rule: &ServedRule<'_>, path: &str, cause: impl Into<String>, fix: &str) -> Option<Finding> {
+/// A problem at the field `path` of the rule's BackendTrafficPolicy.
+fn at_policy(rule: &ServedRule<'_>, path: &str, cause: impl Into<String>, fix: &str) -> Option<Problem> {
     let setting = rule.setting(BackendTrafficPolicy, path)?;
     Some(
         UNREACHABLE_SETTING
-            .found(setting.object, cause.into())
+            .problem(setting.object, cause.into())
             .at(setting.path)
             .fix(fix.to_owned()),
     )
@@ -63,7 +63,7 @@ fn has_websocket_backend(rule: &ServedRule<'_>) -> bool {
 }
 
 /// gRPC needs HTTP/2, so the converted requests of HTTP/1 clients fail in a cluster that uses the client's version.
-fn grpc_over_http1(rule: &ServedRule<'_>, xds: &Xds, listener: &HttpListener) -> Option<Finding> {
+fn grpc_over_http1(rule: &ServedRule<'_>, xds: &Xds, listener: &HttpListener) -> Option<Problem> {
     let has_grpc_web = listener
         .grpc
         .as_ref()
@@ -112,7 +112,7 @@ fn uses_client_protocol(rule: &ServedRule<'_>, xds: &Xds) -> bool {
 }
 
 /// A backend has a WebSocket application protocol, and the route doesn't allow that upgrade.
-fn refused_websockets(rule: &ServedRule<'_>, traffic: &TrafficFeatures) -> Option<Finding> {
+fn refused_websockets(rule: &ServedRule<'_>, traffic: &TrafficFeatures) -> Option<Problem> {
     // Without `httpUpgrade`, WebSockets are allowed unless requests are buffered.
     let uses_default_upgrades = traffic.http_upgrade.is_empty();
     let allows_websockets = if uses_default_upgrades {
@@ -140,7 +140,7 @@ fn refused_websockets(rule: &ServedRule<'_>, traffic: &TrafficFeatures) -> Optio
 }
 
 /// The buffer filter sets Content-Length, and HTTP/1.1 has trailers only in a chunked body.
-fn dropped_trailers(rule: &ServedRule<'_>, traffic: &TrafficFeatures, listener: &HttpListener) -> Option<Finding> {
+fn dropped_trailers(rule: &ServedRule<'_>, traffic: &TrafficFeatures, listener: &HttpListener) -> Option<Problem> {
     let http1 = match &traffic.cluster.http1 {
         Some(of_cluster) => of_cluster,
         None if listener.http1_for_clients_only => return None,
@@ -156,7 +156,7 @@ fn dropped_trailers(rule: &ServedRule<'_>, traffic: &TrafficFeatures, listener: 
 
 /// Upgrades that external authorization can't decide. It waits for the end of the body except for WebSockets, and
 /// calls an HTTP service with the request's method.
-fn unauthorized_upgrades(rule: &ServedRule<'_>, traffic: &TrafficFeatures) -> Option<Finding> {
+fn unauthorized_upgrades(rule: &ServedRule<'_>, traffic: &TrafficFeatures) -> Option<Problem> {
     let upgrade = traffic
         .http_upgrade
         .iter()
@@ -196,7 +196,7 @@ fn unauthorized_upgrades(rule: &ServedRule<'_>, traffic: &TrafficFeatures) -> Op
 }
 
 /// With Envoy 1.39, an upgrade gets no response if its request body is streamed to an external processor.
-fn processed_upgrades(rule: &ServedRule<'_>, ir_key: &str) -> Option<Finding> {
+fn processed_upgrades(rule: &ServedRule<'_>, ir_key: &str) -> Option<Problem> {
     let processors = &rule.ir.envoy_extensions.as_ref()?.ext_procs;
     let is_streamed = processors
         .iter()
@@ -216,7 +216,7 @@ fn processed_upgrades(rule: &ServedRule<'_>, ir_key: &str) -> Option<Finding> {
     let fix = "use Envoy 1.40, or move the upgrade to a rule without the processor";
     Some(
         UNREACHABLE_SETTING
-            .found(setting.object, cause)
+            .problem(setting.object, cause)
             .at(setting.path)
             .fix(fix),
     )

@@ -3,7 +3,7 @@
 use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
 use gateway_findings::catalogue::USELESS_REDIRECT;
 use gateway_findings::fix::{Fix, candidates};
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 use gateway_ir::route::redirect::Redirect;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
@@ -19,8 +19,8 @@ fn scheme_of(listener: &ListenerContext) -> &'static str {
     }
 }
 
-/// The finding for the redirect of `rule`, if it stays on the same host and can't work.
-pub(super) fn finding(rule: &ServedRule<'_>, gateway: &GatewayContext) -> Option<Finding> {
+/// The problem for the redirect of `rule`, if it stays on the same host and can't work.
+pub(super) fn problem(rule: &ServedRule<'_>, gateway: &GatewayContext) -> Option<Problem> {
     let redirect = rule.ir.redirect.as_deref()?;
     let Redirect {
         scheme,
@@ -89,8 +89,8 @@ struct RedirectCheck<'c, 'f> {
 }
 
 impl RedirectCheck<'_, '_> {
-    /// The finding for a redirect to a `scheme` and `port` that no listener serves.
-    fn at_other_listener(&self, scheme: &str, port: i32) -> Option<Finding> {
+    /// The problem for a redirect to a `scheme` and `port` that no listener serves.
+    fn at_other_listener(&self, scheme: &str, port: i32) -> Option<Problem> {
         // A condition on a header suggests that a load balancer terminates TLS.
         if has_conditions(self.rule.ir) || self.is_served(scheme, port) {
             return None;
@@ -111,7 +111,7 @@ impl RedirectCheck<'_, '_> {
             scheme.to_uppercase()
         );
         Some(
-            self.finding(cause)
+            self.problem(cause)
                 .fixes(candidates::one_of(port_fixes))
                 .fix(add_listener),
         )
@@ -128,8 +128,8 @@ impl RedirectCheck<'_, '_> {
             || self.gateway.listeners.iter().any(|other| serves(&other.listener))
     }
 
-    /// The finding for a redirect that leads back to its own rule, or to a path without a route.
-    fn at_same_listener(&self, redirect: &Redirect) -> Option<Finding> {
+    /// The problem for a redirect that leads back to its own rule, or to a path without a route.
+    fn at_same_listener(&self, redirect: &Redirect) -> Option<Problem> {
         let route = self.rule.ir;
         let matched_path = literal_path(route)?;
         let full_path = redirect.path.as_ref().and_then(|path| path.full_replace.as_deref());
@@ -148,17 +148,17 @@ impl RedirectCheck<'_, '_> {
             &route.hostname,
             target,
         ) {
-            PathLookup::Route(next) if next.name == route.name => Some(self.loop_finding(target, new_path.is_some())),
+            PathLookup::Route(next) if next.name == route.name => Some(self.loop_problem(target, new_path.is_some())),
             PathLookup::None if full_path.is_some() => {
                 let cause = format!("the redirect leads to {target}, which no Route matches");
                 let fix = format!("correct the path, or add a rule for {target}");
-                Some(self.finding(cause).fix(fix))
+                Some(self.problem(cause).fix(fix))
             }
             PathLookup::Route(_) | PathLookup::None | PathLookup::Unknown => None,
         }
     }
 
-    fn loop_finding(&self, target: &str, changes_path: bool) -> Finding {
+    fn loop_problem(&self, target: &str, changes_path: bool) -> Problem {
         let cause = format!(
             "the redirect loops: on listener {}, {target} is redirected by the same rule again",
             self.listener.listener.name
@@ -168,12 +168,12 @@ impl RedirectCheck<'_, '_> {
         } else {
             format!("narrow the rule's match (`type: Exact`), or add a rule that serves {target}")
         };
-        self.finding(cause).fix(fix)
+        self.problem(cause).fix(fix)
     }
 
-    fn finding(&self, cause: String) -> Finding {
+    fn problem(&self, cause: String) -> Problem {
         USELESS_REDIRECT
-            .found(self.rule.subject(), cause)
+            .problem(self.rule.subject(), cause)
             .at(&self.filter.field)
     }
 }

@@ -3,7 +3,7 @@
 
 use gateway_api::raw_object::RawKind::BackendTrafficPolicy;
 use gateway_findings::catalogue::USELESS_REDIRECT;
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::route::redirect::Redirect;
 use gateway_ir::security::api_key_auth::{ApiKeyAuth, ExtractFrom};
@@ -12,8 +12,8 @@ use gateway_ir::security::oidc::Oidc;
 use super::paths::{has_conditions, http_listener, matches_path, matching_domains, routes_of_host};
 use crate::traffic::rule::ServedRule;
 
-/// A finding for each redirect in the rule's `responseOverride` that Envoy can't follow.
-pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
+/// A problem for each redirect in the rule's `responseOverride` that Envoy can't follow.
+pub(super) fn problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
     let Some(overrides) = rule
         .ir
         .traffic
@@ -22,13 +22,13 @@ pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
     else {
         return Vec::new();
     };
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for (index, entry) in overrides.rules.iter().enumerate() {
         if let Some(redirect) = &entry.redirect {
-            findings.extend(finding(rule, ir_key, index, redirect));
+            problems.extend(problem(rule, ir_key, index, redirect));
         }
     }
-    findings
+    problems
 }
 
 /// Why Envoy can't follow a redirect.
@@ -41,7 +41,7 @@ enum Obstacle {
 }
 
 impl Obstacle {
-    /// The end of the finding's cause.
+    /// The end of the problem's cause.
     fn describe(self, target: &str) -> String {
         match self {
             Self::NoRoute => format!("no route there matches {target}: clients get the original response"),
@@ -65,8 +65,8 @@ impl Obstacle {
     }
 }
 
-/// The finding for the `redirect` of the override at `index`.
-fn finding(rule: &ServedRule<'_>, ir_key: &str, index: usize, redirect: &Redirect) -> Option<Finding> {
+/// The problem for the `redirect` of the override at `index`.
+fn problem(rule: &ServedRule<'_>, ir_key: &str, index: usize, redirect: &Redirect) -> Option<Problem> {
     let Redirect {
         scheme: _,
         hostname,
@@ -94,8 +94,8 @@ fn finding(rule: &ServedRule<'_>, ir_key: &str, index: usize, redirect: &Redirec
         rule.listener.listener,
         obstacle.describe(&target)
     );
-    let finding = USELESS_REDIRECT.found(setting.object, cause).at(setting.path);
-    Some(finding.fix(obstacle.fix(&target)).fix(
+    let problem = USELESS_REDIRECT.problem(setting.object, cause).at(setting.path);
+    Some(problem.fix(obstacle.fix(&target)).fix(
         "to redirect the client instead, replace `redirect` with a `response` that has `statusCode: 302` and sets the \
          header Location",
     ))

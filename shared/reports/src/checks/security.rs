@@ -7,7 +7,8 @@ use gateway_findings::catalogue::{
     UNUSABLE_SECRET_VALUE,
 };
 use gateway_findings::fix::{self, Fix, candidates};
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::SecurityFeatures;
@@ -17,29 +18,29 @@ use super::paths::{PathLookup, literal_path, route_for_path, routes_of_host};
 use crate::facts::list_items;
 use crate::traffic::rule::{ServedRule, Setting};
 
-/// The findings for the SecurityPolicy that applies to `rule`.
-pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
+/// The problems for the SecurityPolicy that applies to `rule`.
+pub(super) fn problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
     let Some(security) = rule.ir.security.as_deref() else {
         return Vec::new();
     };
-    let mut findings = unknown_providers(rule, security);
-    findings.extend(unrouted_oidc_callback(rule, ir_key, security));
-    findings.extend(issuer_without_tls(rule, security));
-    findings.extend(logout_redirect(rule, security));
-    findings.extend(unrouted_preflight(rule, ir_key, security));
-    findings.extend(unusable_secret_values(rule, security));
-    findings
+    let mut problems = unknown_providers(rule, security);
+    problems.extend(unrouted_oidc_callback(rule, ir_key, security));
+    problems.extend(issuer_without_tls(rule, security));
+    problems.extend(logout_redirect(rule, security));
+    problems.extend(unrouted_preflight(rule, ir_key, security));
+    problems.extend(unusable_secret_values(rule, security));
+    problems
 }
 
-/// A finding for each authorization rule that names a JWT provider that doesn't exist.
-fn unknown_providers(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Vec<Finding> {
+/// A problem for each authorization rule that names a JWT provider that doesn't exist.
+fn unknown_providers(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Vec<Problem> {
     let Some(authorization) = &security.authorization else {
         return Vec::new();
     };
     let providers = security.jwt.iter().flat_map(|jwt| &jwt.providers);
     let known: Vec<&str> = providers.map(|provider| provider.name.as_str()).collect();
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for (index, authorization_rule) in authorization.rules.iter().enumerate() {
         let Some(jwt) = &authorization_rule.principal.jwt else {
             continue;
@@ -50,14 +51,14 @@ fn unknown_providers(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Vec<
         }
         let field = format!("spec.authorization.rules[{index}].principal.jwt.provider");
         if let Some(setting) = rule.setting(SecurityPolicy, &field) {
-            findings.push(unknown_provider_finding(setting, name, &known));
+            problems.push(unknown_provider_problem(setting, name, &known));
         }
     }
-    findings
+    problems
 }
 
-/// The finding for a `setting` that names the provider `name`, which isn't among the `known` ones.
-fn unknown_provider_finding(setting: Setting, name: &str, known: &[&str]) -> Finding {
+/// The problem for a `setting` that names the provider `name`, which isn't among the `known` ones.
+fn unknown_provider_problem(setting: Setting, name: &str, known: &[&str]) -> Problem {
     let set_provider = |provider: &str| Fix::set(&setting.object, &setting.path, provider);
     let mut suggested = candidates::similar_names(name, known.iter().copied());
     let mut fixes = if suggested.is_empty() || known.len() == 1 {
@@ -76,13 +77,13 @@ fn unknown_provider_finding(setting: Setting, name: &str, known: &[&str]) -> Fin
         cause = format!("{cause}; did you mean {}?", list(suggested, "or"));
     }
     UNKNOWN_PROVIDER
-        .found(setting.object, cause)
+        .problem(setting.object, cause)
         .at(setting.path)
         .fixes(fixes)
 }
 
-/// The finding for an OIDC callback that reaches no route with the OIDC filter.
-fn unrouted_oidc_callback(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFeatures) -> Option<Finding> {
+/// The problem for an OIDC callback that reaches no route with the OIDC filter.
+fn unrouted_oidc_callback(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFeatures) -> Option<Problem> {
     let oidc = security.oidc.as_deref()?;
     let host = &*rule.ir.hostname;
     let path = oidc.redirect_path.as_str();
@@ -93,7 +94,7 @@ fn unrouted_oidc_callback(rule: &ServedRule<'_>, ir_key: &str, security: &Securi
     }
 
     let has_oidc = |route: &HttpRoute| route.security.as_ref().is_some_and(|security| security.oidc.is_some());
-    let problem = match route_for_path(rule.context, ir_key, &rule.listener.ir_name, host, path) {
+    let flaw = match route_for_path(rule.context, ir_key, &rule.listener.ir_name, host, path) {
         PathLookup::None => "no route matches",
         PathLookup::Route(route) if route.redirect.is_none() && !has_oidc(route) => {
             "a route without this policy matches"
@@ -105,14 +106,14 @@ fn unrouted_oidc_callback(rule: &ServedRule<'_>, ir_key: &str, security: &Securi
         .setting(SecurityPolicy, "spec.oidc.redirectURL")
         .or_else(|| rule.setting(SecurityPolicy, "spec.oidc"))?;
     let cause =
-        format!("logins fail: the provider sends browsers to the callback {path} (`redirectURL`), which {problem}");
+        format!("logins fail: the provider sends browsers to the callback {path} (`redirectURL`), which {flaw}");
     let add_match = fix::append(&rule.path("matches"), json!({"path": {"type": "Exact", "value": path}}));
-    let finding = CALLBACK_NOT_ROUTED
-        .found(setting.object, cause)
+    let problem = CALLBACK_NOT_ROUTED
+        .problem(setting.object, cause)
         .at(setting.path)
         .fix(Fix::patch(&rule.subject(), vec![add_match]))
         .fix("set `redirectURL` to a path that a Route with this policy matches");
-    Some(finding)
+    Some(problem)
 }
 
 /// The text between the scheme of `url` and its port or path.
@@ -121,7 +122,7 @@ fn host_of_url(url: &str) -> Option<&str> {
     rest.split(['/', ':']).next()
 }
 
-fn issuer_without_tls(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Option<Finding> {
+fn issuer_without_tls(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Option<Problem> {
     security.oidc.as_ref()?;
     let setting = rule.setting(SecurityPolicy, "spec.oidc.provider.issuer")?;
     let issuer = setting.value.as_str()?;
@@ -129,12 +130,12 @@ fn issuer_without_tls(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Opt
         return None;
     }
     let cause = format!("the OIDC issuer {issuer} doesn't use HTTPS");
-    let finding = ISSUER_WITHOUT_TLS.found(setting.object, cause);
-    Some(finding.at(setting.path).fix(ISSUER_WITHOUT_TLS.fix))
+    let problem = ISSUER_WITHOUT_TLS.problem(setting.object, cause);
+    Some(problem.at(setting.path).fix(ISSUER_WITHOUT_TLS.fix))
 }
 
-/// The finding for a `postLogoutRedirect` with a provider that has no endpoint for logging out.
-fn logout_redirect(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Option<Finding> {
+/// The problem for a `postLogoutRedirect` with a provider that has no endpoint for logging out.
+fn logout_redirect(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Option<Problem> {
     let oidc = security.oidc.as_deref()?;
     let has_redirect = oidc
         .post_logout_redirect
@@ -145,13 +146,13 @@ fn logout_redirect(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Option
     }
     let setting = rule.setting(SecurityPolicy, "spec.oidc.postLogoutRedirect")?;
     let cause = "`postLogoutRedirect` has no effect: the provider has no `endSessionEndpoint`";
-    let finding = NO_END_SESSION_ENDPOINT.found(setting.object, cause);
-    Some(finding.at(setting.path).fix(NO_END_SESSION_ENDPOINT.fix))
+    let problem = NO_END_SESSION_ENDPOINT.problem(setting.object, cause);
+    Some(problem.at(setting.path).fix(NO_END_SESSION_ENDPOINT.fix))
 }
 
-/// The finding for CORS on a rule that matches one method only. The CORS filter only sees a preflight request on a
+/// The problem for CORS on a rule that matches one method only. The CORS filter only sees a preflight request on a
 /// route that matches it.
-fn unrouted_preflight(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFeatures) -> Option<Finding> {
+fn unrouted_preflight(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFeatures) -> Option<Problem> {
     security.cors.as_ref()?;
     let method_match = rule.ir.header_matches.iter().find(|header| header.name == ":method")?;
     let method = method_match.exact.as_deref()?;
@@ -167,12 +168,12 @@ fn unrouted_preflight(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFe
         rule.subject(),
         rule.index
     );
-    let finding = PREFLIGHT_NOT_ROUTED
-        .found(setting.object, cause)
+    let problem = PREFLIGHT_NOT_ROUTED
+        .problem(setting.object, cause)
         .at(setting.path)
         .fixes(options_matches_fix(&matches, method))
         .fix(PREFLIGHT_NOT_ROUTED.fix);
-    Some(finding)
+    Some(problem)
 }
 
 /// Whether `route` has CORS and matches the preflight requests for the path of `called`.
@@ -223,45 +224,45 @@ fn whitespace_problem(value: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// The findings for API keys and OIDC client credentials that contain stray whitespace.
-fn unusable_secret_values(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Vec<Finding> {
-    let mut findings = Vec::new();
+/// The problems for API keys and OIDC client credentials that contain stray whitespace.
+fn unusable_secret_values(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Vec<Problem> {
+    let mut problems = Vec::new();
 
     let mut credentials = security.api_key_auth.iter().flat_map(|auth| &auth.credentials);
     let has_unusable_key = credentials.any(|credential| whitespace_problem(credential.key.as_slice()).is_some());
     if has_unusable_key && let Some(references) = rule.setting(SecurityPolicy, "spec.apiKeyAuth.credentialRefs") {
         for (index, reference) in list_items(&references.value).iter().enumerate() {
             let path = format!("{}[{index}]", references.path);
-            findings.extend(secret_value_finding(rule, &references.object, path, reference, None));
+            problems.extend(secret_value_problem(rule, &references.object, path, reference, None));
         }
     }
 
     if let Some(oidc) = &security.oidc {
         if whitespace_problem(oidc.client_secret.as_slice()).is_some() {
-            findings.extend(oidc_secret_finding(rule, "spec.oidc.clientSecret", "client-secret"));
+            problems.extend(oidc_secret_problem(rule, "spec.oidc.clientSecret", "client-secret"));
         }
         if whitespace_problem(oidc.client_id.as_bytes()).is_some() {
-            findings.extend(oidc_secret_finding(rule, "spec.oidc.clientIDRef", "client-id"));
+            problems.extend(oidc_secret_problem(rule, "spec.oidc.clientIDRef", "client-id"));
         }
     }
-    findings
+    problems
 }
 
-/// The finding for the value `key` of the Secret that the policy's `field` refers to.
-fn oidc_secret_finding(rule: &ServedRule<'_>, field: &str, key: &str) -> Option<Finding> {
+/// The problem for the value `key` of the Secret that the policy's `field` refers to.
+fn oidc_secret_problem(rule: &ServedRule<'_>, field: &str, key: &str) -> Option<Problem> {
     let setting = rule.setting(SecurityPolicy, field)?;
-    secret_value_finding(rule, &setting.object, setting.path, &setting.value, Some(key))
+    secret_value_problem(rule, &setting.object, setting.path, &setting.value, Some(key))
 }
 
-/// The finding for the first unusable value of the Secret that `reference` names. If `only_name` is given, only that
+/// The problem for the first unusable value of the Secret that `reference` names. If `only_name` is given, only that
 /// value is checked.
-fn secret_value_finding(
+fn secret_value_problem(
     rule: &ServedRule<'_>,
     policy: &ReportedObject,
     path: String,
     reference: &Value,
     only_name: Option<&str>,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let namespace = reference
         .get("namespace")
         .and_then(Value::as_str)
@@ -273,10 +274,10 @@ fn secret_value_finding(
         if only_name.is_some_and(|only| only != name) {
             continue;
         }
-        if let Some(problem) = secret.value(name).and_then(whitespace_problem) {
-            let cause = format!("the value `{name}` of Secret {key} {problem}, so authentication with it fails");
-            let finding = UNUSABLE_SECRET_VALUE.found(policy.clone(), cause);
-            return Some(finding.at(path).fix(UNUSABLE_SECRET_VALUE.fix));
+        if let Some(flaw) = secret.value(name).and_then(whitespace_problem) {
+            let cause = format!("the value `{name}` of Secret {key} {flaw}, so authentication with it fails");
+            let problem = UNUSABLE_SECRET_VALUE.problem(policy.clone(), cause);
+            return Some(problem.at(path).fix(UNUSABLE_SECRET_VALUE.fix));
         }
     }
     None

@@ -5,7 +5,8 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{PolicyTarget, RawKind, RawObject};
 use gateway_findings::catalogue::NO_EFFECT_ON_TARGET;
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_translate::fleets::fleet::ListenerContext;
 
 use super::certificate::terminates_tls;
@@ -92,13 +93,13 @@ fn fails_requirement(
     }
 }
 
-/// A finding for each setting of `policy` that none of its targets can use.
+/// A problem for each setting of `policy` that none of its targets can use.
 pub(super) fn without_effect(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     policy: &RawObject,
-) -> Vec<Finding> {
-    let mut findings = Vec::new();
+) -> Vec<Problem> {
+    let mut problems = Vec::new();
     for &(kind, requirement, fields) in SETTINGS {
         let is_unsuitable = |target: &PolicyTarget| fails_requirement(context, &subject.namespace, target, requirement);
         if kind != policy.id.kind || !policy.targets.iter().all(is_unsuitable) {
@@ -106,14 +107,14 @@ pub(super) fn without_effect(
         }
         for field in fields {
             if value_at(&policy.spec, field).is_some() {
-                findings.push(no_effect_finding(subject, field, requirement));
+                problems.push(no_effect_problem(subject, field, requirement));
             }
         }
     }
-    findings
+    problems
 }
 
-fn no_effect_finding(subject: &ReportedObject, field: &str, requirement: TargetRequirement) -> Finding {
+fn no_effect_problem(subject: &ReportedObject, field: &str, requirement: TargetRequirement) -> Problem {
     let path = format!("spec.{field}");
     let ability = match requirement {
         TargetRequirement::Http => "carries HTTP",
@@ -121,7 +122,7 @@ fn no_effect_finding(subject: &ReportedObject, field: &str, requirement: TargetR
     };
     let cause = format!("{path} has no effect: no target of the policy {ability}");
     NO_EFFECT_ON_TARGET
-        .found(subject.clone(), cause)
+        .problem(subject.clone(), cause)
         .fix(format!("attach the policy to a listener or Route that {ability}"))
         .fix(Fix::remove(subject, &path))
         .at(path)

@@ -4,7 +4,8 @@ use gateway_api::backend::retry::TriggerEnum;
 use gateway_api::raw_object::RawKind::BackendTrafficPolicy;
 use gateway_findings::catalogue::UNREACHABLE_SETTING;
 use gateway_findings::fix::{self, Fix};
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 use gateway_ir::listener::http::HttpListener;
 
@@ -48,7 +49,7 @@ impl Condition {
         }
     }
 
-    /// How a finding words the relation between the two limits.
+    /// How a problem words the relation between the two limits.
     const fn relation(self) -> &'static str {
         match self {
             Self::Above | Self::AboveExplicit | Self::AboveInherited => "above",
@@ -60,7 +61,7 @@ impl Condition {
 
 /// Two limits that conflict under a condition.
 struct Conflict {
-    /// The limit that the finding is about.
+    /// The limit that the problem is about.
     limit: Reader,
     condition: Condition,
     other: Reader,
@@ -209,8 +210,8 @@ const CONFLICTS: &[Conflict] = {
     ]
 };
 
-/// The findings for the retries, timeouts and size limits of a rule that forwards requests.
-pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
+/// The problems for the retries, timeouts and size limits of a rule that forwards requests.
+pub(super) fn problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
     if !forwards(rule.ir) {
         return Vec::new();
     }
@@ -218,24 +219,24 @@ pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
         return Vec::new();
     };
 
-    let mut findings: Vec<Finding> = Vec::new();
-    findings.extend(status_codes_without_trigger(rule));
+    let mut problems: Vec<Problem> = Vec::new();
+    problems.extend(status_codes_without_trigger(rule));
     for conflict in CONFLICTS {
-        let Some(finding) = conflict.finding(rule, listener) else {
+        let Some(problem) = conflict.problem(rule, listener) else {
             continue;
         };
-        let is_field_reported = findings
+        let is_field_reported = problems
             .iter()
-            .any(|known| known.object == finding.object && known.path == finding.path);
+            .any(|known| known.object == problem.object && known.path == problem.path);
         if !is_field_reported {
-            findings.push(finding);
+            problems.push(problem);
         }
     }
-    findings
+    problems
 }
 
 impl Conflict {
-    fn finding(&self, rule: &ServedRule<'_>, listener: &HttpListener) -> Option<Finding> {
+    fn problem(&self, rule: &ServedRule<'_>, listener: &HttpListener) -> Option<Problem> {
         let limit = (self.limit)(rule, listener)?;
         let other = (self.other)(rule, listener)?;
         if !self.condition.holds_for_amounts(limit.amount, other.amount) {
@@ -259,12 +260,12 @@ impl Conflict {
             other.name,
             self.consequence
         );
-        let finding = UNREACHABLE_SETTING.found(setting.object, cause);
-        Some(finding.at(setting.path).fix(self.fix))
+        let problem = UNREACHABLE_SETTING.problem(setting.object, cause);
+        Some(problem.at(setting.path).fix(self.fix))
     }
 }
 
-/// The value of `setting` and where it is set, for a finding about the object `reported`. The location is left out if
+/// The value of `setting` and where it is set, for a problem about the object `reported`. The location is left out if
 /// the report may not name its object.
 fn value_with_location(rule: &ServedRule<'_>, setting: &Setting, reported: &ReportedObject) -> String {
     let value = setting.value_text();
@@ -278,7 +279,7 @@ fn value_with_location(rule: &ServedRule<'_>, setting: &Setting, reported: &Repo
 }
 
 /// Envoy reads a policy's `httpStatusCodes` only for the trigger `retriable-status-codes`.
-fn status_codes_without_trigger(rule: &ServedRule<'_>) -> Option<Finding> {
+fn status_codes_without_trigger(rule: &ServedRule<'_>) -> Option<Problem> {
     let retry = rule.ir.effective_retry().filter(|retry| retry.retries() > 0)?;
     let listed = retry.retry_on.as_ref()?.http_status_codes.iter();
     let not_retried: Vec<String> = listed
@@ -296,6 +297,6 @@ fn status_codes_without_trigger(rule: &ServedRule<'_>) -> Option<Finding> {
         list(not_retried, "or")
     );
     let add_trigger = Fix::patch(&setting.object, vec![fix::append(&setting.path, trigger)]);
-    let finding = UNREACHABLE_SETTING.found(setting.object, cause);
-    Some(finding.at(setting.path).fix(add_trigger))
+    let problem = UNREACHABLE_SETTING.problem(setting.object, cause);
+    Some(problem.at(setting.path).fix(add_trigger))
 }

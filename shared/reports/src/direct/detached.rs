@@ -9,8 +9,9 @@ use gateway_api::kinds::{Capability, ObjectKind};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::live::DetachedProxy;
 use gateway_findings::catalogue::STALE_PROXY;
+use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 use gateway_resources::references::referenced_by_object;
 use gateway_translate::engine::assembly::RouteId;
@@ -21,25 +22,25 @@ use crate::facts::ExplainContext;
 use crate::facts::provenance::GeneratedResources;
 use crate::facts::socket_address::format_address;
 
-/// The finding for the first cluster among `generated` whose endpoints at the proxy differ from those in `table`.
+/// The problem for the first cluster among `generated` whose endpoints at the proxy differ from those in `table`.
 pub(super) fn outdated_endpoints(
     subject: &ReportedObject,
     table: &XdsResources,
     generated: &GeneratedResources,
     proxy: &DetachedProxy,
-) -> Option<Finding> {
+) -> Option<Problem> {
     for cluster in &generated.clusters {
         if let Some(at_proxy) = proxy.endpoints.get(cluster)
             && let Some(current) = addresses(table, cluster)
             && *at_proxy != current
         {
             let cause = format!("Envoy's endpoints of cluster {cluster} are out of date: {}", proxy.why);
-            let finding = STALE_PROXY
-                .found(subject.clone(), cause)
+            let problem = STALE_PROXY
+                .problem(subject.clone(), cause)
                 .fact("Envoy has", list_or_none(at_proxy))
                 .fact("current", list_or_none(&current))
                 .fix(STALE_PROXY.fix);
-            return Some(finding);
+            return Some(problem);
         }
     }
     None

@@ -7,7 +7,8 @@ use envoy_types::pb::envoy::config::listener::v3::Listener;
 use gateway_evidence::live::{AdminFacts, MaybeKnown, ProxyFacts};
 use gateway_evidence::requests::RuleId;
 use gateway_findings::catalogue::{NO_PROXY, NOT_AT_PROXY};
-use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject};
+use gateway_findings::problem::{LayerResult, Problem};
+use gateway_findings::report::{LayerName, ReportedObject};
 use gateway_findings::words::{self, list};
 use gateway_ir::destination::BackendCluster;
 use gateway_xds::table::{ResourceType, XdsResources};
@@ -52,25 +53,25 @@ fn port_of(address: &str) -> Option<&str> {
 }
 
 /// The delivery layer for the resources generated from `subject`.
-pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> Layer {
+pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> LayerResult {
     let mut check = PresenceCheck {
         context,
         subject,
-        findings: Vec::new(),
+        problems: Vec::new(),
         why_unknown: None,
         responding_proxies: 0,
     };
     for (ir_key, generated) in provenance {
         let proxies = match context.fleet(ir_key).map(|fleet| &fleet.proxies) {
             Ok(MaybeKnown::Is(proxies)) => proxies,
-            Ok(MaybeKnown::Unknown(why)) => return Layer::unknown(LayerName::Delivery, why),
+            Ok(MaybeKnown::Unknown(why)) => return LayerResult::unknown(LayerName::Delivery, why),
             Err(why) => return context.undecided_layer(LayerName::Delivery, &why),
         };
         if proxies.is_empty() {
-            let finding = NO_PROXY.found(subject.clone(), format!("no proxy of {ir_key} is running"));
+            let problem = NO_PROXY.problem(subject.clone(), format!("no proxy of {ir_key} is running"));
             check
-                .findings
-                .push(finding.fix("check the Deployment of the proxies, and the controller's log"));
+                .problems
+                .push(problem.fix("check the Deployment of the proxies, and the controller's log"));
         }
         for proxy in proxies {
             check.add_proxy(ir_key, proxy, generated);
@@ -83,7 +84,7 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
 struct PresenceCheck<'c, 'f> {
     context: &'c ExplainContext<'f>,
     subject: &'c ReportedObject,
-    findings: Vec<Finding>,
+    problems: Vec<Problem>,
     why_unknown: Option<String>,
     responding_proxies: usize,
 }
@@ -104,9 +105,9 @@ impl PresenceCheck<'_, '_> {
         let missing = missing_at_proxy(admin, generated);
         if !missing.is_empty() {
             let cause = format!("Envoy doesn't have {}", list(missing, "and"));
-            let finding = NOT_AT_PROXY.found(self.subject.clone(), cause);
-            self.findings
-                .push(finding.fact("proxy", &proxy.node).fix(NOT_AT_PROXY.fix));
+            let problem = NOT_AT_PROXY.problem(self.subject.clone(), cause);
+            self.problems
+                .push(problem.fact("proxy", &proxy.node).fix(NOT_AT_PROXY.fix));
         }
         let is_replaced = |name: &&String| !admin.has_cluster(name) && has_cluster_of_same_rule(admin, name);
         if let Some(name) = generated.clusters.iter().find(is_replaced) {
@@ -118,8 +119,8 @@ impl PresenceCheck<'_, '_> {
         if let Some(detached) = &proxy.detached
             && let Ok(table) = self.context.table(ir_key)
         {
-            if let Some(finding) = outdated_endpoints(self.subject, table, generated, detached) {
-                self.findings.push(finding.fact("proxy", &proxy.node));
+            if let Some(problem) = outdated_endpoints(self.subject, table, generated, detached) {
+                self.problems.push(problem.fact("proxy", &proxy.node));
             }
             if self.why_unknown.is_none() {
                 self.why_unknown = why_unconfirmed(self.context, self.subject, table, detached);
@@ -127,18 +128,18 @@ impl PresenceCheck<'_, '_> {
         }
     }
 
-    fn into_layer(self) -> Layer {
-        if let Some(worst) = self.findings.first() {
-            return Layer::no(LayerName::Delivery, worst.cause.clone(), self.findings);
+    fn into_layer(self) -> LayerResult {
+        if let Some(worst) = self.problems.first() {
+            return LayerResult::no(LayerName::Delivery, worst.cause.clone(), self.problems);
         }
         if let Some(why) = &self.why_unknown {
-            return Layer::unknown(LayerName::Delivery, why);
+            return LayerResult::unknown(LayerName::Delivery, why);
         }
         if self.responding_proxies == 0 {
-            return Layer::unknown(LayerName::Delivery, "there is no configuration to deliver");
+            return LayerResult::unknown(LayerName::Delivery, "there is no configuration to deliver");
         }
         let proxies = words::proxies(self.responding_proxies);
-        Layer::yes(
+        LayerResult::yes(
             LayerName::Delivery,
             format!("its resources are at {proxies}; only names are compared"),
         )

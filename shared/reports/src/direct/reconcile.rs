@@ -4,17 +4,19 @@
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawKind;
-use gateway_findings::catalogue::{self, CONTROLLER_REFUSES, NOT_READ, STATUS_DIFFERS, has_code};
+use gateway_findings::catalogue::{self, CONTROLLER_REFUSES, NOT_READ, STATUS_DIFFERS};
+use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
+use gateway_findings::report::{LayerCode, LayerName, ReportedObject, Severity, Verdict};
 use gateway_findings::words;
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_translate::status::differences::listener_place;
 
 use super::reading::{ClusterRead, ErrorCondition, ObjectId, StoredStatus};
-use super::uncertainty::{self, UnreadAncestors};
 use crate::facts::{ExplainContext, evidence_scope, value_at};
+use crate::gaps;
+use crate::gaps::lookups::settings_of;
 
 /// Why nothing is known about the proxies of an object whose errors the controller doesn't share.
 const TRANSLATED_DIFFERENTLY: &str = "the controller translates it differently than the plugin";
@@ -24,8 +26,8 @@ pub(crate) fn route_layers(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     parents: &[&ParentDecision],
-    layers: Vec<Layer>,
-) -> Vec<Layer> {
+    layers: Vec<LayerResult>,
+) -> Vec<LayerResult> {
     let Some(reading) = context.cluster_read() else {
         return layers;
     };
@@ -59,8 +61,8 @@ pub(crate) fn listener_layers(
     context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
-    layers: Vec<Layer>,
-) -> Vec<Layer> {
+    layers: Vec<LayerResult>,
+) -> Vec<LayerResult> {
     let Some(reading) = context.cluster_read() else {
         return layers;
     };
@@ -78,7 +80,11 @@ pub(crate) fn listener_layers(
 }
 
 /// The `layers` of an object, as the running controller has them. Those of a Route are left to [`route_layers`].
-pub(crate) fn object_layers(context: &ExplainContext<'_>, subject: &ReportedObject, layers: Vec<Layer>) -> Vec<Layer> {
+pub(crate) fn object_layers(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    layers: Vec<LayerResult>,
+) -> Vec<LayerResult> {
     let Some(reading) = context.cluster_read() else {
         return layers;
     };
@@ -87,10 +93,10 @@ pub(crate) fn object_layers(context: &ExplainContext<'_>, subject: &ReportedObje
         Some(kind) => kind,
     };
     // An object that seems unused may be used by one that couldn't be read.
-    if layers.iter().any(Layer::is_unused)
+    if layers.iter().any(|layer| layer.has_code(LayerCode::Unused))
         && let Some(why) = reading.unread.of_routing()
     {
-        return Layer::all_unknown(&why);
+        return LayerResult::all_unknown(&why);
     }
 
     // Without placeholders, no Gateway above the object is unread.
@@ -124,6 +130,33 @@ fn serving_gateways(context: &ExplainContext<'_>, kind: ExplainKind, subject: &R
         }
     }
     gateways
+}
+
+/// The Gateways that serve an object, and what is unknown about them.
+struct UnreadAncestors {
+    keys: Vec<ObjectKey>,
+    /// Why one of them is unknown.
+    gateway: Option<String>,
+    /// Why the class or an EnvoyProxy of one is unknown.
+    settings: Option<String>,
+}
+
+impl UnreadAncestors {
+    fn for_gateways(context: &ExplainContext<'_>, gateways: &[ObjectKey]) -> Self {
+        let mut settings = gateways.iter().flat_map(|key| settings_of(context, key));
+        Self {
+            keys: gateways.to_vec(),
+            gateway: gateways
+                .iter()
+                .find_map(|key| context.why_unread(ObjectKind::Gateway, key)),
+            settings: settings.find_map(|(kind, key)| context.why_unread(kind, &key)),
+        }
+    }
+
+    /// Why a Gateway is unknown, or else why its settings are.
+    fn any(&self) -> Option<String> {
+        self.gateway.as_ref().or(self.settings.as_ref()).cloned()
+    }
 }
 
 /// The parts of an object's stored status that a question is about.
@@ -162,13 +195,13 @@ impl<'f> SelectedStatus<'f> {
     }
 }
 
-/// The findings of one layer, after they were compared with the stored statuses.
+/// The problems of one layer, after they were compared with the stored statuses.
 #[derive(Default)]
-struct ComparedFindings {
-    /// Our findings that still hold.
-    confirmed: Vec<Finding>,
-    /// The findings that come from the statuses: their errors, their disagreements with us, and what they leave unknown.
-    from_statuses: Vec<Finding>,
+struct ComparedProblems {
+    /// Our problems that still hold.
+    confirmed: Vec<Problem>,
+    /// The problems that come from the statuses: their errors, their disagreements with us, and what they leave unknown.
+    from_statuses: Vec<Problem>,
     /// Whether the statuses had to decide something that we couldn't.
     relies_on_statuses: bool,
 }
@@ -186,7 +219,7 @@ struct LayerReconciler<'f> {
 
 impl<'f> LayerReconciler<'f> {
     /// `incomplete` says why our translation isn't what the proxies get, if that is known already.
-    fn reconcile(&self, layers: Vec<Layer>, incomplete: Option<String>) -> Vec<Layer> {
+    fn reconcile(&self, layers: Vec<LayerResult>, incomplete: Option<String>) -> Vec<LayerResult> {
         // Each layer can set these, which makes the later layers unknown.
         let mut incomplete = self.ancestors.gateway.clone().or(incomplete);
         let mut undelivered: Option<String> = None;
@@ -196,11 +229,11 @@ impl<'f> LayerReconciler<'f> {
             let layer = match (layer.name, incomplete.clone()) {
                 (LayerName::Attachment, _) => self.reconcile_with_status(layer, self.ancestors.any(), &mut incomplete),
                 (LayerName::Ir, undecidable) => self.reconcile_with_status(layer, undecidable, &mut incomplete),
-                (name, Some(why)) => Layer::unknown(name, &why),
+                (name, Some(why)) => LayerResult::unknown(name, &why),
                 (LayerName::Snapshot, None) => self.reconcile_snapshot(layer, &mut incomplete),
                 (LayerName::Delivery, None) => {
                     let delivery = self.reconcile_delivery(layer);
-                    undelivered = (delivery.verdict != Verdict::Yes).then(|| delivery.reason().to_owned());
+                    undelivered = (delivery.verdict != Verdict::Yes).then(|| delivery.summary.clone());
                     delivery
                 }
                 (LayerName::Warming, None) => reconcile_traffic(layer, undelivered.as_deref()),
@@ -210,7 +243,7 @@ impl<'f> LayerReconciler<'f> {
         reconciled
     }
 
-    fn reconcile_snapshot(&self, mut layer: Layer, incomplete: &mut Option<String>) -> Layer {
+    fn reconcile_snapshot(&self, mut layer: LayerResult, incomplete: &mut Option<String>) -> LayerResult {
         if layer.verdict != Verdict::Yes {
             return self.reconcile_with_status(layer, None, incomplete);
         }
@@ -219,110 +252,110 @@ impl<'f> LayerReconciler<'f> {
     }
 
     /// Makes the delivery unknown if the names at the proxies don't prove its verdict.
-    fn reconcile_delivery(&self, layer: Layer) -> Layer {
+    fn reconcile_delivery(&self, layer: LayerResult) -> LayerResult {
         let why_unknown = match layer.verdict {
             Verdict::Yes => self.why_unprocessed(),
-            Verdict::No if first_finding_is(&layer, catalogue::NOT_AT_PROXY) => self.ancestors.settings.clone(),
+            Verdict::No if first_problem_is(&layer, catalogue::NOT_AT_PROXY) => self.ancestors.settings.clone(),
             _ => None,
         };
         match why_unknown {
-            Some(why) => Layer::unknown(LayerName::Delivery, &why),
+            Some(why) => LayerResult::unknown(LayerName::Delivery, &why),
             None => layer,
         }
     }
 
-    /// A layer that statuses cover. `undecidable` is why we can't judge it as a whole, even if it has no finding.
+    /// A layer that statuses cover. `undecidable` is why we can't judge it as a whole, even if it has no problem.
     fn reconcile_with_status(
         &self,
-        mut layer: Layer,
+        mut layer: LayerResult,
         undecidable: Option<String>,
         incomplete: &mut Option<String>,
-    ) -> Layer {
-        let ComparedFindings {
+    ) -> LayerResult {
+        let ComparedProblems {
             confirmed,
             from_statuses,
             relies_on_statuses,
-        } = self.compare_findings(&layer, undecidable.as_deref(), incomplete);
+        } = self.compare_problems(&layer, undecidable.as_deref(), incomplete);
         if !relies_on_statuses && from_statuses.is_empty() {
             self.hide_placeholder_details(&mut layer);
             return layer;
         }
 
-        let findings = merge_findings(confirmed, from_statuses);
+        let problems = merge_problems(confirmed, from_statuses);
         let is_verdict_valid = match layer.verdict {
             Verdict::No => false,
             Verdict::Yes => !relies_on_statuses || incomplete.is_none(),
             Verdict::Unknown | Verdict::NotReached => !relies_on_statuses,
         };
-        let without_findings = if let Some(worst) = findings.iter().find(|finding| is_error(finding)) {
+        let without_problems = if let Some(worst) = problems.iter().find(|problem| problem.is_error()) {
             self.hide_placeholder_details(&mut layer);
-            Layer {
+            LayerResult {
                 evidence: layer.evidence,
                 code: layer.code,
-                ..Layer::no(layer.name, worst.cause.clone(), Vec::new())
+                ..LayerResult::no(layer.name, worst.cause.clone(), Vec::new())
             }
-        } else if let Some(unread) = findings.iter().find(|finding| has_code(finding, &[NOT_READ])) {
-            Layer::unknown(layer.name, &unread.cause)
+        } else if let Some(unread) = problems.iter().find(|problem| problem.code == NOT_READ) {
+            LayerResult::unknown(layer.name, &unread.cause)
         } else if is_verdict_valid {
             layer
         } else {
-            Layer::yes(layer.name, "the status in the cluster reports no error")
+            LayerResult::yes(layer.name, "the status in the cluster reports no error")
         };
-        Layer {
-            findings,
-            ..without_findings
+        LayerResult {
+            problems,
+            ..without_problems
         }
     }
 
     /// Removes what `layer` says about a Gateway that is only a placeholder.
-    fn hide_placeholder_details(&self, layer: &mut Layer) {
+    fn hide_placeholder_details(&self, layer: &mut LayerResult) {
         if self.ancestors.gateway.is_some() {
             layer.evidence.clear();
             layer.code = None;
         }
     }
 
-    /// Compares the findings of `layer` with the statuses. Sets `incomplete` if an error of ours may not hold.
-    fn compare_findings(
+    /// Compares the problems of `layer` with the statuses. Sets `incomplete` if an error of ours may not hold.
+    fn compare_problems(
         &self,
-        layer: &Layer,
+        layer: &LayerResult,
         undecidable: Option<&str>,
         incomplete: &mut Option<String>,
-    ) -> ComparedFindings {
-        let mut compared = ComparedFindings::default();
-        for finding in &layer.findings {
-            if let Some(why) = self.why_uncertain(finding, layer.name, undecidable) {
-                if is_error(finding) || has_code(finding, &[catalogue::ATTACHED_TO_NOTHING]) {
+    ) -> ComparedProblems {
+        let mut compared = ComparedProblems::default();
+        for problem in &layer.problems {
+            if let Some(why) = self.why_uncertain(problem, layer.name, undecidable) {
+                if problem.is_error() || problem.code == catalogue::ATTACHED_TO_NOTHING {
                     incomplete.get_or_insert_with(|| why.clone());
                 }
-                let replacement = self.finding_from_status(layer.name, &finding.object, finding.path.as_deref(), &why);
+                let replacement = self.problem_from_status(layer.name, &problem.object, problem.path.as_deref(), &why);
                 compared.from_statuses.extend(replacement);
                 compared.relies_on_statuses = true;
-            } else if self.is_overruled(finding) {
+            } else if self.is_overruled(problem) {
                 incomplete.get_or_insert_with(|| TRANSLATED_DIFFERENTLY.to_owned());
-                compared.from_statuses.push(overruled_finding(finding));
+                compared.from_statuses.push(overruled_problem(problem));
             } else {
-                compared.confirmed.push(finding.clone());
+                compared.confirmed.push(problem.clone());
             }
         }
 
         // Unless we are certain of an error, the object's status decides a layer that we can't judge.
         if let Some(why) = undecidable
-            && !compared.confirmed.iter().any(is_error)
+            && !compared.confirmed.iter().any(Problem::is_error)
         {
             compared
                 .from_statuses
-                .extend(self.finding_from_status(layer.name, &self.subject, None, why));
+                .extend(self.problem_from_status(layer.name, &self.subject, None, why));
             compared.relies_on_statuses = true;
         }
-        if !compared.from_statuses.iter().any(is_error) {
+        if !compared.from_statuses.iter().any(Problem::is_error) {
             compared.from_statuses.extend(self.controller_only_errors(layer.name));
         }
         compared
     }
 
-    /// Why `finding` may only be the effect of something that couldn't be read.
-    fn why_uncertain(&self, finding: &Finding, layer: LayerName, undecidable: Option<&str>) -> Option<String> {
+    /// Why `problem` may only be the effect of something that couldn't be read.
+    fn why_uncertain(&self, problem: &Problem, layer: LayerName, undecidable: Option<&str>) -> Option<String> {
         let unread = &self.reading.unread;
         // A patch applies to the resources of all objects.
         if layer == LayerName::Snapshot {
@@ -330,11 +363,11 @@ impl<'f> LayerReconciler<'f> {
         }
         if layer == LayerName::Ir
             && let Some(why) = undecidable
-            && has_code(finding, &[catalogue::NO_ROUTES])
+            && problem.code == catalogue::NO_ROUTES
         {
             return Some(why.to_owned());
         }
-        uncertainty::why_uncertain(self.context, unread, &self.ancestors, &self.subject, finding)
+        Some(gaps::under(self.context, &self.subject, &self.ancestors.keys, problem)?.why)
     }
 
     /// The statuses that would report an error at `path` of `object`.
@@ -363,21 +396,21 @@ impl<'f> LayerReconciler<'f> {
         Some(listener_place(name))
     }
 
-    /// The replacement for a finding that is unknown because of `why`: the error in the stored statuses, `None` if they
-    /// show that the layer has no error, or else a finding that says what couldn't be read.
-    fn finding_from_status(
+    /// The replacement for a problem that is unknown because of `why`: the error in the stored statuses, `None` if they
+    /// show that the layer has no error, or else a problem that says what couldn't be read.
+    fn problem_from_status(
         &self,
         layer: LayerName,
         object: &ReportedObject,
         path: Option<&str>,
         why: &str,
-    ) -> Option<Finding> {
+    ) -> Option<Problem> {
         let statuses = self.statuses(object, path);
         let mut has_earlier_error = false;
         for status in &statuses {
             for (part, error) in status.errors() {
                 if error.layer == layer || layer == LayerName::Snapshot {
-                    return Some(controller_error_finding(
+                    return Some(controller_error_problem(
                         CONTROLLER_REFUSES,
                         &status.object,
                         part,
@@ -393,17 +426,17 @@ impl<'f> LayerReconciler<'f> {
         if are_current && !has_earlier_error {
             return None;
         }
-        Some(NOT_READ.found(self.subject.clone(), why).fix(NOT_READ.fix))
+        Some(NOT_READ.problem(self.subject.clone(), why).fix(NOT_READ.fix))
     }
 
     /// Whether the controller accepts what this error of ours is about.
-    fn is_overruled(&self, finding: &Finding) -> bool {
+    fn is_overruled(&self, problem: &Problem) -> bool {
         // A status that is free of errors doesn't contradict these.
-        if !is_error(finding) || has_code(finding, &[catalogue::NO_READY_ENDPOINTS, catalogue::UNKNOWN_PROVIDER]) {
+        if !problem.is_error() || [catalogue::NO_READY_ENDPOINTS, catalogue::UNKNOWN_PROVIDER].contains(&problem.code) {
             return false;
         }
 
-        let statuses = self.statuses(&finding.object, finding.path.as_deref());
+        let statuses = self.statuses(&problem.object, problem.path.as_deref());
         for status in &statuses {
             let has_error = status.errors().next().is_some();
             let is_stale_policy = !status.is_current && RawKind::named(&status.object.kind).is_some();
@@ -412,7 +445,7 @@ impl<'f> LayerReconciler<'f> {
             }
         }
 
-        let is_about_parent = has_code(finding, &[catalogue::CLASS_NOT_ACCEPTED, catalogue::GATEWAY_NOT_USABLE]);
+        let is_about_parent = [catalogue::CLASS_NOT_ACCEPTED, catalogue::GATEWAY_NOT_USABLE].contains(&problem.code);
         let mut parts = statuses.iter().flat_map(|status| &status.parts);
         parts.any(|part| match part.ours_is_error_free {
             Some(is_error_free) => !is_error_free,
@@ -423,22 +456,22 @@ impl<'f> LayerReconciler<'f> {
     }
 
     /// The errors of `layer` that only the controller reports: for the object, and as warnings for its policies.
-    fn controller_only_errors(&self, layer: LayerName) -> Vec<Finding> {
-        let mut findings = Vec::new();
+    fn controller_only_errors(&self, layer: LayerName) -> Vec<Problem> {
+        let mut problems = Vec::new();
         if let Some(status) = &self.own_status {
-            findings.extend(self.errors_not_in_ours(status, layer, Severity::Error));
+            problems.extend(self.errors_not_in_ours(status, layer, Severity::Error));
         }
         for (kind, key) in &self.policies {
             let policy = self.context.subject(kind.names().kind, key);
             if let Some(status) = SelectedStatus::select(self.reading, &policy, &[]) {
-                findings.extend(self.errors_not_in_ours(&status, layer, Severity::Warning));
+                problems.extend(self.errors_not_in_ours(&status, layer, Severity::Warning));
             }
         }
-        findings
+        problems
     }
 
-    /// A finding for each error of `layer` in `status` where our own status has none.
-    fn errors_not_in_ours(&self, status: &SelectedStatus<'_>, layer: LayerName, severity: Severity) -> Vec<Finding> {
+    /// A problem for each error of `layer` in `status` where our own status has none.
+    fn errors_not_in_ours(&self, status: &SelectedStatus<'_>, layer: LayerName, severity: Severity) -> Vec<Problem> {
         let is_comparable = self.ancestors.gateway.is_none() && self.ancestors.settings.is_none();
         let definition = if is_comparable {
             STATUS_DIFFERS
@@ -446,14 +479,14 @@ impl<'f> LayerReconciler<'f> {
             CONTROLLER_REFUSES
         };
 
-        let mut findings = Vec::new();
+        let mut problems = Vec::new();
         for (part, error) in status.errors() {
             if part.ours_is_error_free == Some(true) && error.layer == layer {
-                let finding = controller_error_finding(definition, &status.object, part, error);
-                findings.push(Finding { severity, ..finding });
+                let problem = controller_error_problem(definition, &status.object, part, error);
+                problems.push(Problem { severity, ..problem });
             }
         }
-        findings
+        problems
     }
 
     /// Why the proxies may have an earlier generation under the same names.
@@ -481,48 +514,41 @@ impl<'f> LayerReconciler<'f> {
 }
 
 /// Makes the traffic layer unknown if the configuration is `undelivered`, unless it has an error of its own.
-fn reconcile_traffic(layer: Layer, undelivered: Option<&str>) -> Layer {
+fn reconcile_traffic(layer: LayerResult, undelivered: Option<&str>) -> LayerResult {
     match undelivered {
-        Some(why) if layer.verdict == Verdict::Yes || first_finding_is(&layer, catalogue::NOT_LOADED) => {
-            Layer::unknown(LayerName::Warming, why)
+        Some(why) if layer.verdict == Verdict::Yes || first_problem_is(&layer, catalogue::NOT_LOADED) => {
+            LayerResult::unknown(LayerName::Warming, why)
         }
         _ => layer,
     }
 }
 
-/// `findings` and those of `additions` that say something else, worst first. Among equals, those about something unread
+/// `problems` and those of `additions` that say something else, worst first. Among equals, those about something unread
 /// come first.
-fn merge_findings(mut findings: Vec<Finding>, additions: Vec<Finding>) -> Vec<Finding> {
+fn merge_problems(mut problems: Vec<Problem>, additions: Vec<Problem>) -> Vec<Problem> {
     for addition in additions {
-        let is_duplicate = findings
+        let is_duplicate = problems
             .iter()
             .any(|known| known.code == addition.code && known.cause == addition.cause);
         if !is_duplicate {
-            findings.push(addition);
+            problems.push(addition);
         }
     }
-    findings.sort_by_key(|finding| (finding.severity, !has_code(finding, &[NOT_READ])));
-    findings
+    problems.sort_by_key(|problem| (problem.severity, problem.code != NOT_READ));
+    problems
 }
 
-fn is_error(finding: &Finding) -> bool {
-    finding.severity == Severity::Error
+fn first_problem_is(layer: &LayerResult, definition: catalogue::FindingType) -> bool {
+    layer.problems.first().is_some_and(|problem| problem.code == definition)
 }
 
-fn first_finding_is(layer: &Layer, definition: catalogue::FindingType) -> bool {
-    layer
-        .findings
-        .first()
-        .is_some_and(|finding| has_code(finding, &[definition]))
-}
-
-/// The finding for an error in a stored status.
-fn controller_error_finding(
+/// The problem for an error in a stored status.
+fn controller_error_problem(
     definition: catalogue::FindingType,
     object: &ReportedObject,
     part: &StoredStatus,
     error: &ErrorCondition,
-) -> Finding {
+) -> Problem {
     let ErrorCondition {
         layer: _,
         condition,
@@ -539,22 +565,21 @@ fn controller_error_finding(
         format!("{condition}, for {}", part.place)
     };
     definition
-        .found(object.clone(), cause)
+        .problem(object.clone(), cause)
         .fact("status", status)
         .fix(CONTROLLER_REFUSES.fix)
 }
 
-/// The finding in the place of an error that the controller doesn't report.
-fn overruled_finding(error: &Finding) -> Finding {
+/// The problem in the place of an error that the controller doesn't report.
+fn overruled_problem(error: &Problem) -> Problem {
     let cause = format!(
         "the controller reports no error, but the plugin finds one: {}",
         error.cause
     );
-    let finding = Finding {
+    let problem = Problem {
         path: error.path.clone(),
-        ..STATUS_DIFFERS.found(error.object.clone(), cause)
+        breaks: error.breaks.clone(),
+        ..STATUS_DIFFERS.problem(error.object.clone(), cause)
     };
-    finding
-        .fact("local finding", error.code.clone())
-        .fix(STATUS_DIFFERS.fix)
+    problem.fact("local finding", error.code.code()).fix(STATUS_DIFFERS.fix)
 }

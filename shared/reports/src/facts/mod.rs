@@ -17,18 +17,20 @@ pub mod usage;
 pub mod visibility;
 
 use std::cell::{OnceCell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, manifest};
 use gateway_api::raw_object::{RawObject, split_extension_key};
 use gateway_evidence::live::{AdminFacts, FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, ProxyFacts};
 use gateway_evidence::requests::{RuleId, WINDOW_SECONDS};
 use gateway_findings::fix::pointer;
+use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, Layer, LayerCode, LayerName, ReportedObject};
+use gateway_findings::report::{LayerCode, LayerName, ReportedObject};
 use gateway_pipeline::PipelineOutput;
 use gateway_translate::decision::RouteKind;
 use gateway_translate::fleets::fleet::ListenerContext;
@@ -43,7 +45,7 @@ use self::shared_clusters::{SharedCluster, SharedClusters};
 use self::trace_cache::TraceCache;
 use self::usage::Usage;
 use self::visibility::VisibleObjects;
-use crate::direct::reading::ClusterRead;
+use crate::direct::reading::{ClusterRead, ObjectId};
 use crate::foreign::owners::OtherControllers;
 
 type RoutesByHost = BTreeMap<Arc<str>, Vec<usize>>;
@@ -66,14 +68,16 @@ pub struct ExplainContext<'a> {
     shared_clusters: OnceCell<BTreeMap<Arc<str>, SharedClusters>>,
     /// Where extension resources are used. Computed on first use.
     extension_uses: OnceCell<ExtensionUseIndex>,
-    /// The findings about traffic. Computed on first use.
-    pub(crate) symptoms: OnceCell<traffic::RuleFindings>,
+    /// The problems about traffic. Computed on first use.
+    pub(crate) symptoms: OnceCell<traffic::RuleProblems>,
+    /// The same as findings. Computed on first use.
+    pub(crate) reported_symptoms: OnceCell<traffic::RuleFindings>,
     /// The traffic of listeners. Computed on first use.
     pub(crate) listener_traffic: OnceCell<Vec<traffic::ListenerTraffic>>,
     /// The clusters of the services that each policy names, by fleet. Computed on first use.
     pub(crate) policy_services: OnceCell<traffic::PolicyClusters>,
-    /// The findings of each policy that depend on the rules it applies to. Computed on first use.
-    pub(crate) policy_findings: OnceCell<BTreeMap<ReportedObject, Vec<Finding>>>,
+    /// The problems of each policy that depend on the rules it applies to. Computed on first use.
+    pub(crate) policy_problems: OnceCell<BTreeMap<ReportedObject, Vec<Problem>>>,
     /// By listener: the indexes of its routes for each hostname. Filled on first use.
     pub(crate) routes_by_host: RefCell<BTreeMap<String, RoutesByHost>>,
     /// By proxy: what blocks its start, and the fix. Filled on first use.
@@ -84,6 +88,8 @@ pub struct ExplainContext<'a> {
     others: Option<(&'a OtherControllers, Box<Self>)>,
     /// Whether `outcome` is an adopted translation. What was read of a cluster doesn't describe that.
     is_adopted: bool,
+    /// The Gateways that files lack and that are assumed, and their classes.
+    assumed: BTreeSet<ObjectId>,
 }
 
 /// Why delivery and warming are unknown without an agent.
@@ -102,14 +108,16 @@ impl<'a> ExplainContext<'a> {
             shared_clusters: OnceCell::new(),
             extension_uses: OnceCell::new(),
             symptoms: OnceCell::new(),
+            reported_symptoms: OnceCell::new(),
             listener_traffic: OnceCell::new(),
             policy_services: OnceCell::new(),
-            policy_findings: OnceCell::new(),
+            policy_problems: OnceCell::new(),
             routes_by_host: RefCell::new(BTreeMap::new()),
             blocked_starts: RefCell::new(BTreeMap::new()),
             visible: VisibleObjects::Everything,
             others: None,
             is_adopted: false,
+            assumed: BTreeSet::new(),
         }
     }
 
@@ -120,6 +128,22 @@ impl<'a> ExplainContext<'a> {
             let mut adopted = Self::new(outcome, self.sources, None);
             adopted.is_adopted = true;
             self.others = Some((others, Box::new(adopted)));
+        }
+        self
+    }
+
+    /// Says which objects only stand in for those that files lack. No answer shows a Gateway among them as known.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_stand_ins(mut self, stand_ins: &[AnyObject]) -> Self {
+        for object in stand_ins {
+            if let AnyObject::Gateway(gateway) = object {
+                self.assumed.insert((ObjectKind::Gateway, gateway.key()));
+                self.assumed.insert((
+                    ObjectKind::GatewayClass,
+                    ObjectKey::cluster(&gateway.spec.gateway_class_name),
+                ));
+            }
         }
         self
     }
@@ -168,8 +192,16 @@ impl<'a> ExplainContext<'a> {
 
     /// Whether an object is a placeholder for one that couldn't be read.
     pub fn is_stand_in(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
-        self.cluster_read()
-            .is_some_and(|reading| reading.stand_ins.contains(&(kind, key.clone())))
+        let stand_ins = self.cluster_read().map_or(&self.assumed, |reading| &reading.stand_ins);
+        stand_ins.contains(&(kind, key.clone()))
+    }
+
+    /// Why nothing is known about an object: it is assumed, or couldn't be read.
+    pub(crate) fn why_unknown(&self, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
+        if self.assumed.contains(&(kind, key.clone())) {
+            return Some("it is assumed, and isn't in the files".to_owned());
+        }
+        self.why_unread(kind, key)
     }
 
     /// Why an object is unknown, if it may exist but couldn't be read.
@@ -276,9 +308,9 @@ impl<'a> ExplainContext<'a> {
     }
 
     /// The layer `name` when live state can't decide it: because of `reason`, or because only files were read.
-    pub(crate) fn undecided_layer(&self, name: LayerName, reason: &str) -> Layer {
+    pub(crate) fn undecided_layer(&self, name: LayerName, reason: &str) -> LayerResult {
         if self.live.is_some() {
-            Layer::unknown(name, reason)
+            LayerResult::unknown(name, reason)
         } else {
             files_only_layer(name)
         }
@@ -396,10 +428,10 @@ impl<'a> ExplainContext<'a> {
 }
 
 /// The layer `name` when only live state could decide it, and there is none.
-pub(crate) fn files_only_layer(name: LayerName) -> Layer {
-    Layer {
+pub(crate) fn files_only_layer(name: LayerName) -> LayerResult {
+    LayerResult {
         code: Some(LayerCode::FilesOnly),
-        ..Layer::unknown(name, NO_AGENT)
+        ..LayerResult::unknown(name, NO_AGENT)
     }
 }
 
@@ -413,36 +445,6 @@ pub fn value_at<'v>(manifest: &'v Value, path: &str) -> Option<&'v Value> {
     manifest.pointer(&pointer(path))
 }
 
-/// The object reference at or enclosing `path` in `manifest`, with its path.
-pub(crate) fn reference_at<'v, 'p>(manifest: &'v Value, path: &'p str) -> Option<(&'p str, &'v Value)> {
-    let mut path = path;
-    loop {
-        if let Some(value) = value_at(manifest, path)
-            && is_object_reference(path, value)
-        {
-            return Some((path, value));
-        }
-        let (parent, _last_step) = path.rsplit_once(['.', '['])?;
-        path = parent;
-    }
-}
-
-/// Whether `value`, which is at `path`, refers to an object. Many values have a `name`, so the field's name decides.
-fn is_object_reference(path: &str, value: &Value) -> bool {
-    let last_step = path.rsplit('.').next().unwrap_or_default();
-    let field = last_step.split('[').next().unwrap_or_default();
-    let is_reference_field = field == "users" || ["Ref", "Refs", "Secret"].iter().any(|ending| field.ends_with(ending));
-    is_reference_field && value.get("name").is_some_and(Value::is_string)
-}
-
-/// The object reference at or enclosing `path` in `manifest`, or else the value at `path`.
-pub(crate) fn reference_or_value_at<'v>(manifest: &'v Value, path: &str) -> Option<&'v Value> {
-    match reference_at(manifest, path) {
-        Some((_, reference)) => Some(reference),
-        None => value_at(manifest, path),
-    }
-}
-
 /// The items of the list at `path` in `manifest`; none if there is no list.
 pub fn items_at<'v>(manifest: &'v Value, path: &str) -> &'v [Value] {
     value_at(manifest, path).map(list_items).unwrap_or_default()
@@ -453,32 +455,5 @@ pub fn list_items(value: &Value) -> &[Value] {
     match value {
         Value::Array(items) => items,
         _ => &[],
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn reference_at_finds_the_object_reference_that_encloses_a_path() {
-        let route = serde_json::json!({
-            "metadata": {"name": "r"},
-            "spec": {"rules": [{
-                "name": "rule",
-                "matches": [{"headers": [{"name": "x-a", "value": "("}]}],
-                "backendRefs": [{"name": "a"}, {"name": "b", "namespace": "x"}],
-            }]},
-        });
-        let name = |path| {
-            reference_at(&route, path)
-                .and_then(|(_, found)| found.get("name"))
-                .and_then(Value::as_str)
-        };
-        assert_eq!(name("spec.rules[0].backendRefs[1]"), Some("b"));
-        assert_eq!(name("spec.rules[0].backendRefs[1].namespace"), Some("b"));
-        assert_eq!(name("spec.rules[0].backendRefs[7]"), None);
-        assert_eq!(name("spec.rules[0]"), None);
-        assert_eq!(name("spec.rules[0].matches[0].headers[0].value"), None);
     }
 }

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::live::KindAndKey;
 use gateway_findings::catalogue::FindingType;
-use gateway_findings::report::{Fact, Finding, ReportedObject, Severity};
+use gateway_findings::problem::{state_doubt, states_doubt};
+use gateway_findings::report::{Finding, ReportedObject, Severity};
 use gateway_resources::decode::ManifestFinding as Remark;
 
 use crate::direct::reading::ClusterRead;
@@ -66,23 +67,13 @@ pub struct Doubt {
     pub why: String,
 }
 
-/// The label of the evidence that marks a finding that rests on a partial result or an assumption.
-const UNCERTAIN: &str = "uncertain";
-
 /// Makes `finding` at most a warning that names the reason `why`, unless it has one.
 pub fn weaken(finding: &mut Finding, why: &str) {
-    if is_weakened(finding) || finding.severity == Severity::Info {
+    if states_doubt(finding) || finding.severity == Severity::Info {
         return;
     }
     finding.severity = Severity::Warning;
-    finding.cause = format!("{} (uncertain, because {why})", finding.cause);
-    let evidence = Fact::new(UNCERTAIN, "it rests on a partial result or an assumption");
-    finding.evidence.push(evidence);
-}
-
-/// Whether `finding` has passed through [`weaken`].
-pub(crate) fn is_weakened(finding: &Finding) -> bool {
-    finding.evidence.iter().any(|fact| fact.label == UNCERTAIN)
+    state_doubt(finding, why);
 }
 
 impl Unknowns {

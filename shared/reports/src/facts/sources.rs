@@ -1,38 +1,38 @@
-//! Findings from an object's source file: parse errors, unknown fields, and whether an older version is still in use.
+//! Problems from an object's source file: parse errors, unknown fields, and whether an older version is still in use.
 
 use std::collections::BTreeSet;
 
-use gateway_api::gateway_api::gateway_class::GatewayClass;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{PolicyTarget, RawObject};
 use gateway_evidence::live::KindAndKey;
 use gateway_findings::catalogue;
 use gateway_findings::fix::{self, Fix};
-use gateway_findings::report::{Fact, Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
+use gateway_findings::problem::{LayerResult, Problem};
+use gateway_findings::report::{Fact, Finding, LayerName, ReportedObject, Severity, Verdict};
 use gateway_resources::decode::ManifestFinding as Remark;
+use gateway_resources::reference_finder::{Recognition, Reference};
 use gateway_resources::schema::Suggestion;
-use serde_json::Value;
 
 use super::ExplainContext;
-pub(crate) use super::origins::is_weakened;
+
 pub use super::origins::{ApproximateRoute, Doubt, Sources, Unknowns, weaken};
 
-/// The finding for a fault that keeps `subject` from being read.
-pub(crate) fn broken_file_finding(fault: &Remark, subject: &ReportedObject) -> Finding {
-    remark_finding(catalogue::FILE_BROKEN, fault, subject).fix(format!("correct {}, then retry", fault.location()))
+/// The problem for a fault that keeps `subject` from being read.
+pub(crate) fn broken_file_problem(fault: &Remark, subject: &ReportedObject) -> Problem {
+    remark_problem(catalogue::FILE_BROKEN, fault, subject).fix(format!("correct {}, then retry", fault.location()))
 }
 
 /// Adds the faults and warnings from the object's source file to `layers`.
-pub(crate) fn with_file_findings(
+pub(crate) fn with_file_problems(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
-    mut layers: Vec<Layer>,
-) -> Vec<Layer> {
+    mut layers: Vec<LayerResult>,
+) -> Vec<LayerResult> {
     if let Some(attachment) = layers.first_mut()
         && attachment.name == LayerName::Attachment
     {
         add_field_warnings(context, subject, attachment);
-        let faults = file_fault_findings(context.sources, subject);
+        let faults = file_fault_problems(context.sources, subject);
         if !faults.is_empty() {
             mark_edit_as_ignored(subject, attachment, faults);
         }
@@ -40,8 +40,8 @@ pub(crate) fn with_file_findings(
     layers
 }
 
-/// Adds a finding for each field of `subject` that wasn't read as it is written.
-fn add_field_warnings(context: &ExplainContext<'_>, subject: &ReportedObject, attachment: &mut Layer) {
+/// Adds a problem for each field of `subject` that wasn't read as it is written.
+fn add_field_warnings(context: &ExplainContext<'_>, subject: &ReportedObject, attachment: &mut LayerResult) {
     let key = subject.object_key();
     let policy = context.outcome.resources.raw_objects().get(&subject.kind, &key);
     for warning in &context.sources.warnings {
@@ -54,61 +54,61 @@ fn add_field_warnings(context: &ExplainContext<'_>, subject: &ReportedObject, at
         {
             continue;
         }
-        add_field_warning(subject, warning, &mut attachment.findings);
+        add_field_warning(subject, warning, &mut attachment.problems);
     }
 }
 
-/// Adds the finding for `warning`. If it is about a misspelled field that another finding reports as missing, that
-/// finding gets the location and the fix instead.
-fn add_field_warning(subject: &ReportedObject, warning: &Remark, findings: &mut Vec<Finding>) {
-    let finding = remark_finding(catalogue::FIELD_NOT_READ, warning, subject);
+/// Adds the problem for `warning`. If it is about a misspelled field that another problem reports as missing, that
+/// problem gets the location and the fix instead.
+fn add_field_warning(subject: &ReportedObject, warning: &Remark, problems: &mut Vec<Problem>) {
+    let problem = remark_problem(catalogue::FIELD_NOT_READ, warning, subject);
     if let Some(intended) = &warning.instead
-        && let Some(missing) = findings
+        && let Some(missing) = problems
             .iter_mut()
             .find(|other| other.path.as_ref() == Some(&intended.path))
     {
-        missing.object = finding.object;
-        missing.path = finding.path;
-        missing.fix = finding.fix;
+        missing.object = problem.object;
+        missing.path = problem.path;
+        missing.fix = problem.fix;
         missing.evidence.push(Fact::new("written", warning.message.clone()));
     } else {
-        findings.push(finding);
+        problems.push(problem);
     }
 }
 
-/// The findings for what keeps the latest version of `subject` from being read.
-fn file_fault_findings(sources: &Sources, subject: &ReportedObject) -> Vec<Finding> {
+/// The problems for what keeps the latest version of `subject` from being read.
+fn file_fault_problems(sources: &Sources, subject: &ReportedObject) -> Vec<Problem> {
     let key = subject.object_key();
     let is_kept = sources.kept.contains(&(subject.kind.clone(), key.clone()));
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for fault in sources.faults_of(&subject.kind, &key) {
         if is_kept || fault.is_about(&subject.kind, &key) {
-            findings.push(broken_file_finding(fault, subject));
+            problems.push(broken_file_problem(fault, subject));
         }
     }
     if is_kept {
         // The object may still be in the file, with an unknown kind or version.
         for warning in sources.warnings.iter().filter(|warning| warning.ignores_object(&key)) {
-            findings.push(broken_file_finding(warning, subject));
+            problems.push(broken_file_problem(warning, subject));
         }
     }
-    findings
+    problems
 }
 
 /// Breaks the `attachment` layer with `faults`. Its summary describes the previous version, so it becomes evidence.
-fn mark_edit_as_ignored(subject: &ReportedObject, attachment: &mut Layer, faults: Vec<Finding>) {
+fn mark_edit_as_ignored(subject: &ReportedObject, attachment: &mut LayerResult, faults: Vec<Problem>) {
     let previous = match (attachment.verdict, subject.generation) {
         (Verdict::Yes, Some(generation)) => format!("generation {generation}: {}", attachment.summary),
         _ => attachment.summary.clone(),
     };
-    let mut findings = faults;
-    findings.append(&mut attachment.findings);
+    let mut problems = faults;
+    problems.append(&mut attachment.problems);
 
-    *attachment = Layer::no(
+    *attachment = LayerResult::no(
         LayerName::Attachment,
         "the last edit is ignored: it can't be parsed",
-        findings,
+        problems,
     );
     let still_served = format!("the previous version is still served: {previous}");
     attachment.evidence.push(Fact::new("until then", still_served));
@@ -120,16 +120,16 @@ pub(crate) fn suggested_fixes(context: &ExplainContext<'_>, subject: &ReportedOb
     let warning = context.sources.warnings.iter().find(|warning| {
         warning.instead.is_some() && warning.field() == path && warning.is_about(&subject.kind, &key)
     })?;
-    Some(remark_finding(catalogue::FIELD_NOT_READ, warning, subject).fix)
+    Some(remark_problem(catalogue::FIELD_NOT_READ, warning, subject).fix)
 }
 
 /// Adds to `layers` the file faults of the object's dependencies, which are either unreadable or served at their
 /// previous version.
-pub(crate) fn with_dependency_file_findings(
+pub(crate) fn with_dependency_file_problems(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
-    mut layers: Vec<Layer>,
-) -> Vec<Layer> {
+    mut layers: Vec<LayerResult>,
+) -> Vec<LayerResult> {
     if context.sources.faults.is_empty() {
         return layers;
     }
@@ -148,18 +148,18 @@ pub(crate) fn with_dependency_file_findings(
 }
 
 /// Adds the file faults of one dependency: as warnings if its previous version is served, and else as errors.
-fn add_dependency_faults(context: &ExplainContext<'_>, kind: &str, key: &ObjectKey, attachment: &mut Layer) {
+fn add_dependency_faults(context: &ExplainContext<'_>, kind: &str, key: &ObjectKey, attachment: &mut LayerResult) {
     let has_previous_version = context.outcome.resources.get(kind, key).is_some();
     let dependency = context.subject(kind, key);
     for fault in context.sources.faults.iter().filter(|fault| fault.is_about(kind, key)) {
-        let mut finding = broken_file_finding(fault, &dependency);
+        let mut problem = broken_file_problem(fault, &dependency);
         if has_previous_version {
             let still_served = format!("the previous version of {dependency} is still served");
-            finding.severity = Severity::Warning;
-            finding.evidence = vec![Fact::new("until then", still_served)];
-            attachment.findings.push(finding);
+            problem.severity = Severity::Warning;
+            problem.evidence = vec![Fact::new("until then", still_served)];
+            attachment.problems.push(problem);
         } else {
-            attachment.findings.insert(0, finding);
+            attachment.problems.insert(0, problem);
             attachment.verdict = Verdict::No;
             attachment.code = None;
             attachment.summary = format!("it depends on {dependency}, which can't be parsed");
@@ -185,7 +185,7 @@ fn faulty_policies_on(context: &ExplainContext<'_>, objects: &[&KindAndKey]) -> 
 }
 
 /// Whether `policy` names `object` as a target. Selectors are ignored.
-fn targets_by_name(policy: &RawObject, object: &KindAndKey) -> bool {
+pub(crate) fn targets_by_name(policy: &RawObject, object: &KindAndKey) -> bool {
     let (object_kind, key) = object;
     if key.namespace != policy.id.key.namespace {
         return false;
@@ -211,57 +211,31 @@ pub(crate) fn dependencies(context: &ExplainContext<'_>, mut pending: Vec<KindAn
 }
 
 /// The objects that the spec of one object names.
-fn direct_references(context: &ExplainContext<'_>, kind: &str, key: &ObjectKey) -> Vec<KindAndKey> {
-    let object = context.outcome.resources.get(kind, key);
-    let Some(Ok(manifest)) = object.map(|object| object.manifest()) else {
+pub(crate) fn direct_references(context: &ExplainContext<'_>, kind: &str, key: &ObjectKey) -> Vec<KindAndKey> {
+    let Some(object) = context.outcome.resources.get(kind, key) else {
         return Vec::new();
     };
-    let spec = manifest.get("spec").unwrap_or(&Value::Null);
-
-    let mut references = Vec::new();
-    collect_references(spec, &key.namespace, &mut references);
-    if let Some(class) = spec.get("gatewayClassName").and_then(Value::as_str) {
-        references.push((GatewayClass::KIND.to_owned(), ObjectKey::cluster(class)));
-    }
+    let manifest = object.manifest().unwrap_or_default();
+    let references = Reference::all_of(object.row(), &manifest, Recognition::ByField).into_iter();
     references
-}
-
-/// Collects every reference (anything with a kind and a name) in `value`, an object in `namespace`.
-fn collect_references(value: &Value, namespace: &str, found: &mut Vec<KindAndKey>) {
-    match value {
-        Value::Object(fields) => {
-            let string_field = |name: &str| fields.get(name).and_then(Value::as_str);
-            if let (Some(kind), Some(name)) = (string_field("kind"), string_field("name")) {
-                let key = ObjectKey::new(string_field("namespace").unwrap_or(namespace), name);
-                found.push((kind.to_owned(), key));
-            }
-            for field in fields.values() {
-                collect_references(field, namespace, found);
-            }
-        }
-        Value::Array(items) => {
-            for item in items {
-                collect_references(item, namespace, found);
-            }
-        }
-        _ => {}
-    }
+        .map(|reference| (reference.kind.to_owned(), reference.key(&key.namespace)))
+        .collect()
 }
 
 /// The faults and warnings of all files, as findings.
 pub fn file_findings(sources: &Sources) -> Vec<Finding> {
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for fault in &sources.faults {
-        findings.push(broken_file_finding(fault, &subject_of_remark(fault)));
+        problems.push(broken_file_problem(fault, &subject_of_remark(fault)));
     }
     for warning in &sources.warnings {
-        findings.push(remark_finding(
+        problems.push(remark_problem(
             catalogue::FIELD_NOT_READ,
             warning,
             &subject_of_remark(warning),
         ));
     }
-    findings
+    problems.into_iter().map(Finding::from).collect()
 }
 
 /// The object that a remark is about, or else its file.
@@ -282,20 +256,20 @@ pub(crate) fn subject_of_remark(remark: &Remark) -> ReportedObject {
     }
 }
 
-/// The finding for a file remark about `subject`.
-pub(crate) fn remark_finding(definition: catalogue::FindingType, remark: &Remark, subject: &ReportedObject) -> Finding {
+/// The problem for a file remark about `subject`.
+pub(crate) fn remark_problem(definition: catalogue::FindingType, remark: &Remark, subject: &ReportedObject) -> Problem {
     let object = ReportedObject {
         origin: Some(remark.location()),
         ..subject.clone()
     };
-    let mut finding = definition.found(object, remark.message.clone());
+    let mut problem = definition.problem(object, remark.message.clone());
     if !remark.field().is_empty() {
-        finding = finding.at(remark.field());
+        problem = problem.at(remark.field());
     }
     if let Some(suggestion) = &remark.instead {
-        finding = finding.fix(suggestion_fix(remark, suggestion, subject));
+        problem = problem.fix(suggestion_fix(remark, suggestion, subject));
     }
-    finding
+    problem
 }
 
 /// The fix that replaces the field of `remark` with `suggestion`. A suggestion without a value removes the field.

@@ -2,12 +2,13 @@
 
 pub use gateway_api::status::generations::ObservedGenerations;
 use gateway_findings::catalogue;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 
 use super::ExplainContext;
 
-/// The finding for an object whose status is stale.
-pub(crate) fn finding(context: &ExplainContext<'_>, subject: &ReportedObject) -> Option<Finding> {
+/// The problem for an object whose status is stale.
+pub(crate) fn problem(context: &ExplainContext<'_>, subject: &ReportedObject) -> Option<Problem> {
     let stale = &context.live?.stale;
     if stale.is_empty() {
         return None;
@@ -20,5 +21,5 @@ pub(crate) fn finding(context: &ExplainContext<'_>, subject: &ReportedObject) ->
         None => "it has no status".to_owned(),
     };
     let fix = "run `kubectl gateway check` to see whether an agent is the leader, and check its log for write errors";
-    Some(catalogue::STATUS_STALE.found(subject.clone(), cause).fix(fix))
+    Some(catalogue::STATUS_STALE.problem(subject.clone(), cause).fix(fix))
 }

@@ -1,10 +1,11 @@
-//! Applies the annotation that suppresses findings. Every verdict passes through [`acknowledge`].
+//! Applies the annotation that suppresses problems. Every verdict passes through [`acknowledge`].
 
-use gateway_findings::report::{Finding, Layer, ReportedObject, Severity};
+use gateway_findings::problem::{LayerResult, Problem};
+use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::suppression::suppresses;
 
 use super::ExplainContext;
-use super::traffic::RuleFindings;
+use super::traffic::RuleProblems;
 
 /// Whether the annotation of `object` lists `code`.
 pub fn is_suppressed_on(context: &ExplainContext<'_>, object: &ReportedObject, code: &str) -> bool {
@@ -12,51 +13,52 @@ pub fn is_suppressed_on(context: &ExplainContext<'_>, object: &ReportedObject, c
     metadata.is_some_and(|metadata| suppresses(metadata, code))
 }
 
-/// Acknowledges `finding` if its object suppresses it, or `subject`, for which it is reported.
-pub(crate) fn acknowledge(context: &ExplainContext<'_>, subject: &ReportedObject, finding: &mut Finding) {
-    if is_suppressed_on(context, &finding.object, &finding.code) || is_suppressed_on(context, subject, &finding.code) {
-        finding.acknowledge();
+/// Acknowledges `problem` if its object suppresses it, or `subject`, for which it is reported.
+pub(crate) fn acknowledge(context: &ExplainContext<'_>, subject: &ReportedObject, problem: &mut Problem) {
+    let code = problem.code.code();
+    if is_suppressed_on(context, &problem.object, &code) || is_suppressed_on(context, subject, &code) {
+        problem.acknowledge();
     }
 }
 
-/// `findings` of `subject` with the suppressed ones acknowledged, the most severe first.
-pub(crate) fn acknowledged_findings(
+/// `problems` of `subject` with the suppressed ones acknowledged, the most severe first.
+pub(crate) fn acknowledged_problems(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
-    mut findings: Vec<Finding>,
-) -> Vec<Finding> {
-    for finding in &mut findings {
-        acknowledge(context, subject, finding);
+    mut problems: Vec<Problem>,
+) -> Vec<Problem> {
+    for problem in &mut problems {
+        acknowledge(context, subject, problem);
     }
-    findings.sort_by_key(|finding| finding.severity);
-    findings
+    problems.sort_by_key(|problem| problem.severity);
+    problems
 }
 
 /// `layers` of `subject` with the suppressed warnings acknowledged. An error has already decided its layer's verdict.
 pub(crate) fn acknowledged_layers(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
-    mut layers: Vec<Layer>,
-) -> Vec<Layer> {
-    for finding in layers.iter_mut().flat_map(|layer| &mut layer.findings) {
-        if finding.severity == Severity::Warning {
-            acknowledge(context, subject, finding);
+    mut layers: Vec<LayerResult>,
+) -> Vec<LayerResult> {
+    for problem in layers.iter_mut().flat_map(|layer| &mut layer.problems) {
+        if problem.severity == Severity::Warning {
+            acknowledge(context, subject, problem);
         }
     }
     layers
 }
 
-/// Acknowledges the findings on traffic that their object, their Route or their backend suppresses. Gateways, backends
-/// and policies report the same findings, so they agree with the Route.
-pub(crate) fn acknowledge_rule_findings(context: &ExplainContext<'_>, findings: &mut RuleFindings) {
-    for (route, of_route) in findings {
+/// Acknowledges the problems on traffic that their object, their Route or their backend suppresses. Gateways, backends
+/// and policies report the same problems, so they agree with the Route.
+pub(crate) fn acknowledge_rule_problems(context: &ExplainContext<'_>, problems: &mut RuleProblems) {
+    for (route, of_route) in problems {
         let route = context.subject(route.kind.kind(), &route.key);
         for found in of_route {
-            acknowledge(context, &route, &mut found.finding);
+            acknowledge(context, &route, &mut found.problem);
             if let Some(backend) = &found.backend {
-                acknowledge(context, backend, &mut found.finding);
+                acknowledge(context, backend, &mut found.problem);
             }
-            found.stops_rule &= found.finding.acknowledged.is_none();
+            found.stops_rule &= found.problem.acknowledged.is_none();
         }
     }
 }

@@ -1,21 +1,22 @@
-//! The findings about the traffic of Routes and listeners, kept so that each object that they concern can report them.
+//! The problems about the traffic of Routes and listeners, kept so that each object that they concern can report them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_findings::distribution::Distribution;
+use gateway_findings::problem::Problem;
 use gateway_findings::report::{Finding, ReportedObject};
 use gateway_translate::engine::assembly::RouteId;
 
-/// The findings of each Route.
-pub type RuleFindings = BTreeMap<RouteId, Vec<RuleFinding>>;
+/// The problems of each Route.
+pub type RuleProblems = BTreeMap<RouteId, Vec<RuleProblem>>;
 
 /// The clusters of the services that each policy names, with their fleets.
 pub type PolicyClusters = BTreeMap<ReportedObject, BTreeSet<(Arc<str>, String)>>;
 
-/// A finding about one rule in one fleet.
+/// A problem about one rule in one fleet.
 #[derive(Clone, Debug)]
-pub struct RuleFinding {
+pub struct RuleProblem {
     /// The fleet.
     pub ir_key: Arc<str>,
     /// The rule's index in its Route.
@@ -27,19 +28,19 @@ pub struct RuleFinding {
     /// Whether nearly all requests to the rule fail. The Route as a whole may still serve.
     pub stops_rule: bool,
     /// What is wrong, and how to fix it.
-    pub finding: Finding,
+    pub problem: Problem,
 }
 
-impl RuleFinding {
-    /// `finding` as one that has no response status and doesn't stop its rule.
-    pub(crate) fn new(ir_key: &Arc<str>, rule: usize, finding: Finding, backend: Option<ReportedObject>) -> Self {
+impl RuleProblem {
+    /// `problem` as one that has no response status and doesn't stop its rule.
+    pub(crate) fn new(ir_key: &Arc<str>, rule: usize, problem: Problem, backend: Option<ReportedObject>) -> Self {
         Self {
             ir_key: Arc::clone(ir_key),
             rule,
             backend,
             status: None,
             stops_rule: false,
-            finding,
+            problem,
         }
     }
 }
@@ -57,5 +58,47 @@ pub(crate) struct ListenerTraffic {
     /// Whether anything has reached a Route.
     pub(crate) reaches_routes: bool,
     pub(crate) distributions: Vec<Distribution>,
-    pub(crate) findings: Vec<Finding>,
+    pub(crate) problems: Vec<Problem>,
+}
+
+/// The findings of each Route.
+pub type RuleFindings = BTreeMap<RouteId, Vec<RuleFinding>>;
+
+/// A [`RuleProblem`] as `gateway-shared` returns it.
+#[derive(Clone, Debug)]
+pub struct RuleFinding {
+    /// The fleet.
+    pub ir_key: Arc<str>,
+    /// The rule's index in its Route.
+    pub rule: usize,
+    /// The Service or Backend that it is about.
+    pub backend: Option<ReportedObject>,
+    /// The status that clients got, if requests show it.
+    pub status: Option<u16>,
+    /// Whether nearly all requests to the rule fail.
+    pub stops_rule: bool,
+    /// What is wrong, and how to fix it.
+    pub finding: Finding,
+}
+
+impl From<RuleProblem> for RuleFinding {
+    fn from(
+        RuleProblem {
+            ir_key,
+            rule,
+            backend,
+            status,
+            stops_rule,
+            problem,
+        }: RuleProblem,
+    ) -> Self {
+        Self {
+            ir_key,
+            rule,
+            backend,
+            status,
+            stops_rule,
+            finding: problem.into(),
+        }
+    }
 }

@@ -4,6 +4,7 @@ use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{PolicyTarget, RawKind};
+use gateway_findings::problem::{LayerResult, Problem, reported};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Layer, LayerCode, LayerName, ReportedObject, Severity, Verdict};
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
@@ -11,14 +12,14 @@ use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
 use super::owners::Owner;
-use super::specification::{demote, differs_in_copy, is_error, left_to_owner, narrow};
+use super::specification::{demote, differs_in_copy, left_to_owner, narrow};
 use super::stored::{Part, StoredConditions};
-use crate::direct::uncertainty::is_uncertain;
 use crate::facts::{ExplainContext, suppression};
-use crate::subjects::{self, listener, referenced, route, with_source_findings};
+use crate::gaps::{self, GapResponse};
+use crate::subjects::{self, listener, referenced, route, with_source_problems};
 
 /// The layers of an object that another controller serves, wholly or at some parents; `None` for any other object.
-pub fn of_object(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Option<Vec<Layer>> {
+pub fn of_object(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Option<Vec<LayerResult>> {
     let adopted = context.adopted()?;
     let (owner, layers) = match kind {
         ExplainKind::Route(kind) => {
@@ -37,7 +38,7 @@ pub fn of_object(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKe
     };
 
     let subject = context.subject_of(kind, key);
-    let mut layers = with_source_findings(adopted, &subject, layers);
+    let mut layers = with_source_problems(adopted, &subject, layers);
     if kind == ExplainKind::GatewayClass
         && let Some(attachment) = layers.first_mut().filter(|layer| layer.verdict == Verdict::Yes)
     {
@@ -47,15 +48,24 @@ pub fn of_object(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKe
     Some(judge(context, &subject, &owner, Part::Whole, None, layers))
 }
 
+/// The same as a report has them.
+pub fn reported_for_object(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Option<Vec<Layer>> {
+    of_object(context, kind, key).map(reported)
+}
+
 /// The layers of `route` at one `parent`; `None` unless another controller or a mesh serves that.
-pub fn at_parent(context: &ExplainContext<'_>, route: &RouteFragment, parent: &ParentDecision) -> Option<Vec<Layer>> {
+pub fn at_parent(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+) -> Option<Vec<LayerResult>> {
     let adopted = context.adopted()?;
     let owner = owner_of_parent(context, parent)?;
     let copy = adopted_route(context, route)?;
     let parent_in_copy = copy.parents.get(parent.index)?;
 
     let subject = context.subject(route.kind.kind(), &route.key);
-    let layers = with_source_findings(adopted, &subject, route::layers(adopted, copy, &[parent_in_copy]));
+    let layers = with_source_problems(adopted, &subject, route::layers(adopted, copy, &[parent_in_copy]));
     let part = Part::Parent(&parent.parent);
     Some(judge(context, &subject, &owner, part, gateway_of(parent), layers))
 }
@@ -65,7 +75,7 @@ pub fn of_listener(
     context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
-) -> Option<Vec<Layer>> {
+) -> Option<Vec<LayerResult>> {
     let key = gateway.gateway.key();
     let owner = owner_of(context, ObjectKind::Gateway, &key)?;
     let layers = listener::layers(context.adopted()?, gateway, listener);
@@ -150,7 +160,7 @@ fn owner_of_users(context: &ExplainContext<'_>, kind: ObjectKind, key: &ObjectKe
 }
 
 /// The layers of a BackendTLSPolicy whose targets only other controllers use. Other policies are Envoy Gateway's.
-fn of_backend_tls_policy(context: &ExplainContext<'_>, kind: RawKind, key: &ObjectKey) -> Option<Vec<Layer>> {
+fn of_backend_tls_policy(context: &ExplainContext<'_>, kind: RawKind, key: &ObjectKey) -> Option<Vec<LayerResult>> {
     if kind != RawKind::BackendTlsPolicy {
         return None;
     }
@@ -166,7 +176,7 @@ fn of_backend_tls_policy(context: &ExplainContext<'_>, kind: RawKind, key: &Obje
 }
 
 /// The layers of `route` as a whole; `None` if no parent is another controller's.
-fn of_route(context: &ExplainContext<'_>, route: &RouteFragment) -> Option<Vec<Layer>> {
+fn of_route(context: &ExplainContext<'_>, route: &RouteFragment) -> Option<Vec<LayerResult>> {
     let mut theirs = Vec::new();
     let mut ours = Vec::new();
     let mut notes = Vec::new();
@@ -190,8 +200,8 @@ fn of_route(context: &ExplainContext<'_>, route: &RouteFragment) -> Option<Vec<L
     }
 
     let subject = context.subject(route.kind.kind(), &route.key);
-    let layers = with_source_findings(context, &subject, route::layers(context, route, &ours));
-    let mut layers: Vec<Layer> = layers.into_iter().zip(merged).map(with_their_findings).collect();
+    let layers = with_source_problems(context, &subject, route::layers(context, route, &ours));
+    let mut layers: Vec<LayerResult> = layers.into_iter().zip(merged).map(with_their_problems).collect();
     if let Some(attachment) = layers.first_mut() {
         for note in notes {
             attachment.summary = format!("{}; {note}", attachment.summary);
@@ -201,34 +211,34 @@ fn of_route(context: &ExplainContext<'_>, route: &RouteFragment) -> Option<Vec<L
 }
 
 /// One layer of a Route for two parents of other controllers.
-fn worse_of((mut first, mut second): (Layer, Layer)) -> Layer {
-    let rank = |layer: &Layer| (layer.verdict, layer.has_code(LayerCode::OtherController));
+fn worse_of((mut first, mut second): (LayerResult, LayerResult)) -> LayerResult {
+    let rank = |layer: &LayerResult| (layer.verdict, layer.has_code(LayerCode::OtherController));
     if rank(&second) < rank(&first) {
         std::mem::swap(&mut first, &mut second);
     }
     if first.verdict == Verdict::Yes && first.summary != second.summary {
         first.summary = format!("{}; {}", first.summary, second.summary);
     }
-    with_their_findings((first, second))
+    with_their_problems((first, second))
 }
 
-/// `layer` with the findings of the same layer at another controller. Only an error there changes its verdict.
-fn with_their_findings((mut layer, theirs): (Layer, Layer)) -> Layer {
-    for finding in theirs.findings {
-        let is_known = layer.findings.iter().any(|known| {
-            known.code == finding.code
-                && known.path == finding.path
-                && known.cause == finding.cause
-                && known.severity <= finding.severity
+/// `layer` with the problems of the same layer at another controller. Only an error there changes its verdict.
+fn with_their_problems((mut layer, theirs): (LayerResult, LayerResult)) -> LayerResult {
+    for problem in theirs.problems {
+        let is_known = layer.problems.iter().any(|known| {
+            known.code == problem.code
+                && known.path == problem.path
+                && known.cause == problem.cause
+                && known.severity <= problem.severity
         });
         if !is_known {
-            layer.findings.push(finding);
+            layer.problems.push(problem);
         }
     }
-    layer.findings.sort_by_key(|finding| finding.severity);
+    layer.problems.sort_by_key(|problem| problem.severity);
 
-    if layer.verdict != Verdict::No && layer.findings.iter().any(is_error) {
-        return Layer::no(layer.name, theirs.summary, layer.findings);
+    if layer.verdict != Verdict::No && layer.problems.iter().any(Problem::is_error) {
+        return LayerResult::no(layer.name, theirs.summary, layer.problems);
     }
     layer
 }
@@ -240,17 +250,17 @@ fn judge(
     owner: &Owner,
     part: Part<'_>,
     gateway: Option<&ObjectKey>,
-    layers: Vec<Layer>,
-) -> Vec<Layer> {
+    layers: Vec<LayerResult>,
+) -> Vec<LayerResult> {
     let stored = StoredConditions::read(context, subject, owner, part);
     let is_mesh = *owner == Owner::mesh();
     let mut judged = Vec::new();
     for layer in layers {
         let mut layer = match layer.name {
             LayerName::Attachment | LayerName::Ir if is_mesh => {
-                let findings = narrow(context, owner, layer.clone()).findings;
+                let problems = narrow(context, owner, layer.clone()).problems;
                 let unknown = left_to_owner(layer.name, "its parent is left to a service mesh");
-                Layer { findings, ..unknown }
+                LayerResult { problems, ..unknown }
             }
             LayerName::Attachment | LayerName::Ir => configuration_layer(context, subject, owner, gateway, layer),
             name => unseen_layer(context, owner, name),
@@ -269,20 +279,21 @@ fn judge(
     suppression::acknowledged_layers(context, subject, judged)
 }
 
-/// The attachment or IR `layer` with the findings that hold for every controller, and that rest on nothing unread.
+/// The attachment or IR `layer` with the problems that hold for every controller, and that rest on nothing unread.
 fn configuration_layer(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     owner: &Owner,
     gateway: Option<&ObjectKey>,
-    mut layer: Layer,
-) -> Layer {
+    mut layer: LayerResult,
+) -> LayerResult {
     layer
-        .findings
-        .retain(|finding| finding.severity != Severity::Info || finding.acknowledged.is_some());
-    layer
-        .findings
-        .retain(|finding| !is_uncertain(context, gateway, subject, finding));
+        .problems
+        .retain(|problem| problem.severity != Severity::Info || problem.acknowledged.is_some());
+    layer.problems.retain(|problem| {
+        gaps::under(context, subject, gateway.cloned().as_slice(), problem)
+            .is_none_or(|gap| gap.response != GapResponse::AskStatus)
+    });
     let mut layer = narrow(context, owner, layer);
     if layer.name != LayerName::Attachment || layer.verdict != Verdict::Yes {
         return layer;
@@ -298,7 +309,7 @@ fn configuration_layer(
 }
 
 /// One of the layers that only the controller and its proxies know.
-fn unseen_layer(context: &ExplainContext<'_>, owner: &Owner, name: LayerName) -> Layer {
+fn unseen_layer(context: &ExplainContext<'_>, owner: &Owner, name: LayerName) -> LayerResult {
     let what = match name {
         LayerName::Delivery => "proxies",
         LayerName::Warming => "traffic",

@@ -1,63 +1,32 @@
 //! Keeps the part of a layer that Gateway API defines for every controller.
 
-use gateway_findings::catalogue::{self, FindingType, has_code};
-use gateway_findings::report::{Finding, Layer, LayerCode, LayerName, REFERS_TO, ReportedObject, Severity, Verdict};
+use gateway_findings::catalogue::{self};
+use gateway_findings::columns::Authority;
+use gateway_findings::problem::{LayerResult, Problem};
+use gateway_findings::report::{LayerCode, LayerName, ReportedObject, Severity, Verdict};
 
 use super::owners::Owner;
 use crate::facts::{ExplainContext, value_at};
 
-/// The findings that follow from Gateway API, whatever the controller is. No others are reported.
-const SPECIFIED: [FindingType; 21] = [
-    // Attachment and hostnames.
-    catalogue::NO_SUCH_GATEWAY,
-    catalogue::NO_SUCH_SECTION,
-    catalogue::NO_SUCH_PORT,
-    catalogue::NO_COMMON_HOSTNAME,
-    catalogue::NAMESPACE_NOT_ALLOWED,
-    catalogue::KIND_NOT_ALLOWED,
-    catalogue::LISTENER_CONFLICT,
-    catalogue::LISTENER_INVALID,
-    catalogue::LISTENER_NOT_READY,
-    // ReferenceGrants.
-    catalogue::REFERENCE_NOT_PERMITTED,
-    catalogue::CERTIFICATE_NOT_PERMITTED,
-    // Certificates.
-    catalogue::NO_SUCH_CERTIFICATE,
-    catalogue::CERTIFICATE_INVALID,
-    catalogue::CERTIFICATE_FOR_ANOTHER_NAME,
-    catalogue::CERTIFICATE_EXPIRES,
-    // Backends.
-    catalogue::NO_SUCH_BACKEND,
-    catalogue::BACKEND_INVALID,
-    catalogue::NO_READY_ENDPOINTS,
-    // Matching.
-    catalogue::SHADOWED,
-    catalogue::LITERAL_STAR,
-    catalogue::USELESS_REDIRECT,
-];
-
-/// The findings on the file of an object. They don't depend on any controller, and keep their severity.
-const OF_FILES: [FindingType; 2] = [catalogue::FILE_BROKEN, catalogue::FIELD_NOT_READ];
-
 /// The attachment or IR `layer` of the adopted translation, without what only holds for Envoy Gateway.
-pub(super) fn narrow(context: &ExplainContext<'_>, owner: &Owner, mut layer: Layer) -> Layer {
-    let count = layer.findings.len();
-    layer.findings.retain(|finding| is_specified(context, finding));
-    for finding in &mut layer.findings {
-        remove_envoy_behavior(finding);
+pub(super) fn narrow(context: &ExplainContext<'_>, owner: &Owner, mut layer: LayerResult) -> LayerResult {
+    let count = layer.problems.len();
+    layer.problems.retain(|problem| is_specified(context, problem));
+    for problem in &mut layer.problems {
+        remove_envoy_behavior(problem);
     }
     let is_ir = layer.name == LayerName::Ir;
     if is_ir {
         layer.evidence.clear();
     }
 
-    let first_error = layer.findings.iter().find(|finding| is_error(finding));
+    let first_error = layer.problems.iter().find(|problem| problem.is_error());
     match (layer.verdict, first_error) {
-        (Verdict::No, Some(error)) if is_ir || layer.findings.len() < count => layer.summary = error.cause.clone(),
+        (Verdict::No, Some(error)) if is_ir || layer.problems.len() < count => layer.summary = error.cause.clone(),
         (Verdict::No, None) => {
             let why = format!("it has settings that only {} can judge", owner.label);
-            return Layer {
-                findings: layer.findings,
+            return LayerResult {
+                problems: layer.problems,
                 ..left_to_owner(layer.name, &why)
             };
         }
@@ -68,41 +37,37 @@ pub(super) fn narrow(context: &ExplainContext<'_>, owner: &Owner, mut layer: Lay
 }
 
 /// A layer that only the other controller can decide.
-pub(super) fn left_to_owner(name: LayerName, why: &str) -> Layer {
-    Layer {
+pub(super) fn left_to_owner(name: LayerName, why: &str) -> LayerResult {
+    LayerResult {
         code: Some(LayerCode::OtherController),
-        ..Layer::unknown(name, why)
+        ..LayerResult::unknown(name, why)
     }
 }
 
 /// Makes the errors of `layer` warnings, except those on its file. It keeps its verdict, which then fails no command.
-pub(super) fn demote(layer: &mut Layer) {
-    for finding in &mut layer.findings {
-        if is_error(finding) && !has_code(finding, &OF_FILES) {
-            finding.severity = Severity::Warning;
+pub(super) fn demote(layer: &mut LayerResult) {
+    for problem in &mut layer.problems {
+        if problem.is_error() && problem.columns().authority != Authority::File {
+            problem.severity = Severity::Warning;
         }
     }
-    if layer.verdict == Verdict::No && !layer.findings.iter().any(is_error) {
+    if layer.verdict == Verdict::No && !layer.problems.iter().any(Problem::is_error) {
         layer.code = Some(LayerCode::OtherController);
     }
 }
 
-pub(super) fn is_error(finding: &Finding) -> bool {
-    finding.severity == Severity::Error
-}
-
-fn is_specified(context: &ExplainContext<'_>, finding: &Finding) -> bool {
-    if has_code(finding, &OF_FILES) {
+fn is_specified(context: &ExplainContext<'_>, problem: &Problem) -> bool {
+    if problem.columns().authority == Authority::File {
         return true;
     }
     // The copy lacks some items of these lists, so an index may be that of another item.
-    if let Some(path) = &finding.path
+    if let Some(path) = &problem.path
         && (path.contains(".filters[") || path.contains(".kinds["))
-        && differs_in_copy(context, &finding.object, path)
+        && differs_in_copy(context, &problem.object, path)
     {
         return false;
     }
-    has_code(finding, &SPECIFIED)
+    problem.columns().authority == Authority::GatewayApi
 }
 
 /// Whether the adopted translation has another value at `path` of `object` than its author wrote.
@@ -115,10 +80,10 @@ pub(super) fn differs_in_copy(context: &ExplainContext<'_>, object: &ReportedObj
 }
 
 /// What becomes of the traffic to a backend without ready endpoints depends on the controller.
-fn remove_envoy_behavior(finding: &mut Finding) {
-    if has_code(finding, &[catalogue::NO_READY_ENDPOINTS])
-        && let Some(backend) = finding.evidence.iter().find(|fact| fact.label == REFERS_TO)
+fn remove_envoy_behavior(problem: &mut Problem) {
+    if problem.code == catalogue::NO_READY_ENDPOINTS
+        && let Some(backend) = &problem.refers_to
     {
-        finding.cause = format!("no endpoint is ready for {}", backend.text);
+        problem.cause = format!("no endpoint is ready for {backend}");
     }
 }

@@ -1,15 +1,16 @@
 //! Lets the statuses that another controller wrote decide the layers of its objects.
 //!
-//! Our findings explain a condition that reports an error. Beside any other condition they are warnings.
+//! Our problems explain a condition that reports an error. Beside any other condition they are warnings.
 
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kinds::ObjectKind;
-use gateway_findings::catalogue::{self, CONTROLLER_REFUSES, has_code};
-use gateway_findings::report::{Fact, Finding, Layer, LayerCode, LayerName, ReportedObject, Severity, Verdict};
+use gateway_findings::catalogue::{self, CONTROLLER_REFUSES};
+use gateway_findings::problem::{LayerResult, Problem};
+use gateway_findings::report::{Fact, LayerCode, LayerName, ReportedObject, Severity, Verdict};
 use serde_json::Value;
 
 use super::owners::Owner;
-use super::specification::{is_error, left_to_owner};
+use super::specification::left_to_owner;
 use crate::facts::{ExplainContext, items_at, value_at};
 
 /// The part of an object that a question is about.
@@ -158,51 +159,51 @@ impl<'s> StoredConditions<'s> {
     }
 
     /// `layer` as the conditions decide it.
-    pub(super) fn decide(&self, mut layer: Layer) -> Layer {
+    pub(super) fn decide(&self, mut layer: LayerResult) -> LayerResult {
         let errors = self.errors(layer.name);
-        let mut findings = std::mem::take(&mut layer.findings);
-        for finding in findings.iter_mut().filter(|finding| is_error(finding)) {
-            match errors.iter().find(|error| self.explains(finding, error)) {
-                Some(error) => finding.evidence.push(error.as_fact()),
-                None => finding.severity = Severity::Warning,
+        let mut problems = std::mem::take(&mut layer.problems);
+        for problem in problems.iter_mut().filter(|problem| problem.is_error()) {
+            match errors.iter().find(|error| self.explains(problem, error)) {
+                Some(error) => problem.evidence.push(error.as_fact()),
+                None => problem.severity = Severity::Warning,
             }
         }
         for error in &errors {
-            let is_explained = findings
+            let is_explained = problems
                 .iter()
-                .any(|finding| finding.evidence.contains(&error.as_fact()));
+                .any(|problem| problem.evidence.contains(&error.as_fact()));
             if !is_explained {
-                findings.push(self.refusal(error));
+                problems.push(self.refusal(error));
             }
         }
-        findings.sort_by_key(|finding| finding.severity);
+        problems.sort_by_key(|problem| problem.severity);
 
-        let decided = match findings.first().filter(|finding| is_error(finding)) {
-            Some(error) => Layer {
+        let decided = match problems.first().filter(|problem| problem.is_error()) {
+            Some(error) => LayerResult {
                 code: layer.code.filter(|code| *code == LayerCode::PartlyAttached),
-                ..Layer::no(layer.name, error.cause.clone(), Vec::new())
+                ..LayerResult::no(layer.name, error.cause.clone(), Vec::new())
             },
             None => self.without_error(layer),
         };
-        Layer { findings, ..decided }
+        LayerResult { problems, ..decided }
     }
 
     /// `layer` if no condition reports an error in it.
-    fn without_error(&self, layer: Layer) -> Layer {
+    fn without_error(&self, layer: LayerResult) -> LayerResult {
         let label = &self.owner.label;
         match layer.name {
             LayerName::Snapshot | LayerName::Delivery | LayerName::Warming => layer,
             name if !self.is_confirmed(name) => {
                 let why = format!("{label} has written no status for its current generation");
                 if self.owner.is_named {
-                    Layer::unknown(name, &why)
+                    LayerResult::unknown(name, &why)
                 } else {
                     left_to_owner(name, &why)
                 }
             }
             LayerName::Attachment if layer.verdict == Verdict::Yes => layer,
-            LayerName::Attachment => Layer::yes(layer.name, format!("accepted by {label}")),
-            LayerName::Ir => Layer::yes(layer.name, "the status in the cluster reports no error"),
+            LayerName::Attachment => LayerResult::yes(layer.name, format!("accepted by {label}")),
+            LayerName::Ir => LayerResult::yes(layer.name, "the status in the cluster reports no error"),
         }
     }
 
@@ -256,15 +257,15 @@ impl<'s> StoredConditions<'s> {
         }
     }
 
-    /// Whether `finding` can be the cause of `error`, which is in the same layer.
-    fn explains(&self, finding: &Finding, error: &Condition<'_>) -> bool {
+    /// Whether `problem` can be the cause of `error`, which is in the same layer.
+    fn explains(&self, problem: &Problem, error: &Condition<'_>) -> bool {
         // No condition of Gateway API reports these.
-        if has_code(finding, &[catalogue::NO_READY_ENDPOINTS, catalogue::SHADOWED]) {
+        if [catalogue::NO_READY_ENDPOINTS, catalogue::SHADOWED].contains(&problem.code) {
             return false;
         }
-        let is_on_subject = finding.object.kind == self.subject.kind;
+        let is_on_subject = problem.object.kind == self.subject.kind;
         if matches!(self.part, Part::Parent(_)) {
-            let lacks_grant = has_code(finding, &[catalogue::REFERENCE_NOT_PERMITTED]);
+            let lacks_grant = problem.code == catalogue::REFERENCE_NOT_PERMITTED;
             return is_on_subject && lacks_grant == (error.reason == "RefNotPermitted");
         }
 
@@ -274,8 +275,8 @@ impl<'s> StoredConditions<'s> {
         let Some(index) = self.listeners.iter().position(|listener| listener == name) else {
             return false;
         };
-        match &finding.path {
-            // The finding on a conflict is at the last of its listeners.
+        match &problem.path {
+            // The problem on a conflict is at the last of its listeners.
             Some(path) if is_on_subject && error.about != "Conflicted" => {
                 path.starts_with(&format!("spec.listeners[{index}]"))
             }
@@ -283,17 +284,17 @@ impl<'s> StoredConditions<'s> {
         }
     }
 
-    /// The finding for an `error` that none of ours explains.
-    fn refusal(&self, error: &Condition<'_>) -> Finding {
+    /// The problem for an `error` that none of ours explains.
+    fn refusal(&self, error: &Condition<'_>) -> Problem {
         let message = if error.message.is_empty() {
             error.reason
         } else {
             error.message
         };
         let cause = format!("{} reports an error: {message}", self.owner.label);
-        let mut finding = CONTROLLER_REFUSES.found(self.subject.clone(), cause);
-        finding.evidence.push(error.as_fact());
-        finding.fix(CONTROLLER_REFUSES.fix)
+        let mut problem = CONTROLLER_REFUSES.problem(self.subject.clone(), cause);
+        problem.evidence.push(error.as_fact());
+        problem.fix(CONTROLLER_REFUSES.fix)
     }
 }
 

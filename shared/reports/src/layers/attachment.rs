@@ -3,7 +3,8 @@
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Fact, Finding, Layer, LayerCode, LayerName, ReportedObject, Severity};
+use gateway_findings::problem::{LayerResult, Problem};
+use gateway_findings::report::{Fact, LayerCode, LayerName, ReportedObject, Severity};
 use gateway_findings::words::{count, list};
 use gateway_translate::decision::{ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::fleets::fleet::ListenerContext;
@@ -17,13 +18,13 @@ use super::reference_fault::{first_not_permitted, not_permitted};
 use crate::facts::ExplainContext;
 
 /// The attachment layer for `parents` of `route`.
-pub(crate) fn layer(context: &ExplainContext<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Layer {
+pub(crate) fn layer(context: &ExplainContext<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> LayerResult {
     let subject = context.subject(route.kind.kind(), &route.key);
     if route.parents.is_empty() {
         return no_parents_layer(context, &subject);
     }
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     let mut attachments = Vec::new();
     let mut skipped_listeners = Vec::new();
     let mut first_refusal = None;
@@ -31,24 +32,24 @@ pub(crate) fn layer(context: &ExplainContext<'_>, route: &RouteFragment, parents
         match attachment_refusal(context, route, parent, &subject) {
             Some(refusal) => {
                 first_refusal.get_or_insert(refusal.summary);
-                findings.extend(refusal.findings);
+                problems.extend(refusal.problems);
             }
             None => {
                 attachments.push(where_attached(parent));
                 skipped_listeners.extend(refused_elsewhere(context, route, parent, &subject));
             }
         }
-        findings.extend(not_permitted(context, route, parent));
+        problems.extend(not_permitted(context, route, parent));
     }
-    findings.dedup();
-    findings.sort_by_key(|finding| finding.severity);
+    problems.dedup();
+    problems.sort_by_key(|problem| problem.severity);
 
-    let has_error = findings.iter().any(|finding| finding.severity == Severity::Error);
+    let has_error = problems.iter().any(|problem| problem.severity == Severity::Error);
     if !has_error {
-        return Layer {
-            findings,
+        return LayerResult {
+            problems,
             evidence: skipped_listeners,
-            ..Layer::yes(LayerName::Attachment, attachments.join("; "))
+            ..LayerResult::yes(LayerName::Attachment, attachments.join("; "))
         };
     }
 
@@ -61,7 +62,7 @@ pub(crate) fn layer(context: &ExplainContext<'_>, route: &RouteFragment, parents
         // The only errors left are references that no ReferenceGrant permits.
         None => not_permitted_summary(context, route, parents),
     };
-    let mut layer = Layer::no(LayerName::Attachment, summary, findings);
+    let mut layer = LayerResult::no(LayerName::Attachment, summary, problems);
     if !attachments.is_empty() {
         layer.code = Some(LayerCode::PartlyAttached);
     }
@@ -73,13 +74,13 @@ pub(crate) fn layer(context: &ExplainContext<'_>, route: &RouteFragment, parents
 }
 
 /// The layer of a Route whose `spec.parentRefs` is empty.
-fn no_parents_layer(context: &ExplainContext<'_>, subject: &ReportedObject) -> Layer {
+fn no_parents_layer(context: &ExplainContext<'_>, subject: &ReportedObject) -> LayerResult {
     let cause = "spec.parentRefs is empty, so the Route isn't attached to any Gateway";
-    let finding = catalogue::NO_PARENTS
-        .found(subject.clone(), cause)
+    let problem = catalogue::NO_PARENTS
+        .problem(subject.clone(), cause)
         .at("spec.parentRefs")
         .fixes(attach_to_gateway_fixes(context, subject, None));
-    Layer::no(LayerName::Attachment, "the Route has no parentRefs", vec![finding])
+    LayerResult::no(LayerName::Attachment, "the Route has no parentRefs", vec![problem])
 }
 
 /// The summary for a Route that is attached, and lacks a ReferenceGrant.
@@ -118,7 +119,7 @@ fn attachment_refusal(
     subject: &ReportedObject,
 ) -> Option<AttachmentRefusal> {
     let path = format!("spec.parentRefs[{}]", parent.index);
-    let (summary, finding) = match &parent.outcome {
+    let (summary, problem) = match &parent.outcome {
         ParentOutcome::ForeignKind => unsupported_parent_kind(context, subject, &path, parent),
         ParentOutcome::UnattachedSet { set } => unattached_set(context, set)
             .unwrap_or_else(|| no_such_listener_set(context, subject, &path, &parent.parent, set)),
@@ -140,23 +141,23 @@ fn attachment_refusal(
             return Some(no_listener(context, route, parent, target, gateway, subject));
         }
     };
-    Some(AttachmentRefusal::new(summary, finding))
+    Some(AttachmentRefusal::new(summary, problem))
 }
 
-/// The summary and finding for the parentRef at `path`, whose kind isn't supported.
+/// The summary and problem for the parentRef at `path`, whose kind isn't supported.
 fn unsupported_parent_kind(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     path: &str,
     parent: &ParentDecision,
-) -> (String, Finding) {
+) -> (String, Problem) {
     let kind = parent.parent.kind.as_deref().unwrap_or("Gateway");
     let cause = format!("the kind of the parent {kind} {} isn't supported", parent.parent.name);
-    let finding = catalogue::PARENT_KIND_NOT_SERVED
-        .found(subject.clone(), cause)
+    let problem = catalogue::PARENT_KIND_NOT_SERVED
+        .problem(subject.clone(), cause)
         .at(format!("{path}.kind"))
         .fixes(attach_to_gateway_fixes(context, subject, Some(parent.index)));
-    (format!("its parent is a {kind}, which isn't supported"), finding)
+    (format!("its parent is a {kind}, which isn't supported"), problem)
 }
 
 /// The refusal of `target` if every listener that the Route is attached to is in conflict with another one.
@@ -166,7 +167,7 @@ fn conflict_refusal(
     gateway: &ObjectKey,
     listeners: &[ListenerDecision],
 ) -> Option<AttachmentRefusal> {
-    let (names, findings): (Vec<String>, Vec<Finding>) =
+    let (names, problems): (Vec<String>, Vec<Problem>) =
         listener_conflicts(context, gateway, listeners).into_iter().unzip();
     let has_usable_listener = listeners
         .iter()
@@ -180,15 +181,15 @@ fn conflict_refusal(
         "listener {names} of {} is in conflict with another listener",
         target.key
     );
-    Some(AttachmentRefusal { summary, findings })
+    Some(AttachmentRefusal { summary, problems })
 }
 
-/// The listeners a Route is attached to that are in conflict with others, each with its finding.
+/// The listeners a Route is attached to that are in conflict with others, each with its problem.
 fn listener_conflicts(
     context: &ExplainContext<'_>,
     gateway: &ObjectKey,
     listeners: &[ListenerDecision],
-) -> Vec<(String, Finding)> {
+) -> Vec<(String, Problem)> {
     let Some(gateway_context) = context.outcome.translation.gateway(gateway) else {
         return Vec::new();
     };
@@ -198,7 +199,7 @@ fn listener_conflicts(
             .iter()
             .any(|decision| decision.ir_name == listener.ir_name && is_attached_but_not_ready(decision));
         if is_affected {
-            conflicts.extend(conflict_finding(context, gateway, listener));
+            conflicts.extend(conflict_problem(context, gateway, listener));
         }
     }
     conflicts
@@ -215,12 +216,12 @@ fn is_attached_but_not_ready(decision: &ListenerDecision) -> bool {
     )
 }
 
-/// The name of a listener that is in conflict with another one, and the finding on it.
-pub(crate) fn conflict_finding(
+/// The name of a listener that is in conflict with another one, and the problem on it.
+pub(crate) fn conflict_problem(
     context: &ExplainContext<'_>,
     gateway: &ObjectKey,
     listener: &ListenerContext,
-) -> Option<(String, Finding)> {
+) -> Option<(String, Problem)> {
     let fault = listener.faults.iter().find(|fault| is_conflict(fault.reason))?;
     let name = &listener.listener.name;
     let port = listener.listener.port;
@@ -239,18 +240,18 @@ pub(crate) fn conflict_finding(
     let field = if is_hostname_conflict { "hostname" } else { "port" };
 
     let subject = listener_owner(context, listener);
-    let mut finding = catalogue::LISTENER_CONFLICT
-        .found(subject.clone(), format!("listener {name}: {}", fault.message))
+    let mut problem = catalogue::LISTENER_CONFLICT
+        .problem(subject.clone(), format!("listener {name}: {}", fault.message))
         .at(format!("{path}.{field}"))
         .fact("reason", fault.reason);
     if let Some(free) = free_port(context, port) {
         // This opens a port, so the user has to do it.
-        finding = finding.fix(Fix::set(&subject, &format!("{path}.port"), free).by_hand());
+        problem = problem.fix(Fix::set(&subject, &format!("{path}.port"), free).by_hand());
     }
     if is_hostname_conflict {
-        finding = finding.fix(format!("give listener {name} a unique hostname"));
+        problem = problem.fix(format!("give listener {name} a unique hostname"));
     }
-    Some((name.clone(), finding))
+    Some((name.clone(), problem))
 }
 
 fn has_conflict(listener: &ListenerContext) -> bool {

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use gateway_evidence::live::{Delivery, MaybeKnown, PendingUpdate, ProxyFacts, ProxyRejection};
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity};
+use gateway_findings::problem::{LayerResult, Problem};
+use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::{self, age};
 use gateway_xds::plain_name;
 use gateway_xds::table::{ResourceType, XdsResources};
@@ -29,14 +30,14 @@ const TYPES: [ResourceType; 5] = [
 struct Nack<'p> {
     node: &'p str,
     kind: ResourceType,
-    finding: Finding,
+    problem: Problem,
 }
 
 /// What the proxies of all fleets have done with an object's resources.
 #[derive(Default)]
 struct DeliveryState<'p> {
-    /// The findings for proxies that aren't connected.
-    findings: Vec<Finding>,
+    /// The problems for proxies that aren't connected.
+    problems: Vec<Problem>,
     nacks: Vec<Nack<'p>>,
     /// Why the delivery isn't complete yet.
     waiting: Vec<String>,
@@ -48,7 +49,7 @@ struct DeliveryState<'p> {
 
 /// The delivery layer for the resources generated from `subject`. It passes only if every proxy that gets traffic has
 /// the latest snapshot.
-pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> Layer {
+pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> LayerResult {
     if context.cluster_read().is_some() {
         return presence::layer(context, subject, provenance);
     }
@@ -77,13 +78,13 @@ impl<'p> DeliveryState<'p> {
     ) {
         let (connected, absent): (Vec<&ProxyFacts>, Vec<_>) = proxies.iter().partition(|proxy| proxy.connected);
         if connected.is_empty() {
-            self.findings.push(no_proxy(context, ir_key, subject));
+            self.problems.push(no_proxy(context, ir_key, subject));
             return;
         }
         if !absent.is_empty() {
-            let finding = not_connected(context, subject, connected.len(), &absent);
-            self.waiting.push(finding.cause.clone());
-            self.findings.push(finding);
+            let problem = not_connected(context, subject, connected.len(), &absent);
+            self.waiting.push(problem.cause.clone());
+            self.problems.push(problem);
         }
 
         let nacks = rejections(context, ir_key, generated, &connected, subject);
@@ -100,35 +101,35 @@ impl<'p> DeliveryState<'p> {
     }
 
     /// The verdict. An error takes precedence over an incomplete delivery, and that over a warning.
-    fn into_layer(self) -> Layer {
+    fn into_layer(self) -> LayerResult {
         let Self {
-            mut findings,
+            mut problems,
             nacks,
             waiting,
             summaries,
             connected,
         } = self;
-        findings.extend(nacks.iter().map(|nack| nack.finding.clone()));
-        findings.sort_by_key(|finding| finding.severity);
+        problems.extend(nacks.iter().map(|nack| nack.problem.clone()));
+        problems.sort_by_key(|problem| problem.severity);
 
-        let layer = match (findings.first(), waiting.first()) {
+        let layer = match (problems.first(), waiting.first()) {
             (Some(worst), _) if worst.severity == Severity::Error => {
-                Layer::no(LayerName::Delivery, summary_of(worst, &nacks, connected), Vec::new())
+                LayerResult::no(LayerName::Delivery, summary_of(worst, &nacks, connected), Vec::new())
             }
-            (_, Some(reason)) => Layer::unknown(LayerName::Delivery, reason),
+            (_, Some(reason)) => LayerResult::unknown(LayerName::Delivery, reason),
             (Some(warning), None) => {
                 let summary = summary_of(warning, &nacks, connected);
-                Layer::yes(
+                LayerResult::yes(
                     LayerName::Delivery,
                     format!("{summary}; the previous configuration is still served"),
                 )
             }
             (None, None) if summaries.is_empty() => {
-                Layer::unknown(LayerName::Delivery, "there is no configuration to deliver")
+                LayerResult::unknown(LayerName::Delivery, "there is no configuration to deliver")
             }
-            (None, None) => Layer::yes(LayerName::Delivery, summaries.join("; ")),
+            (None, None) => LayerResult::yes(LayerName::Delivery, summaries.join("; ")),
         };
-        Layer { findings, ..layer }
+        LayerResult { problems, ..layer }
     }
 }
 
@@ -164,28 +165,28 @@ fn why_unacknowledged(
     })
 }
 
-/// The finding that the `absent` proxies get traffic, and aren't connected.
+/// The problem that the `absent` proxies get traffic, and aren't connected.
 fn not_connected(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     connected: usize,
     absent: &[&ProxyFacts],
-) -> Finding {
+) -> Problem {
     let total = connected + absent.len();
     let verb = if connected == 1 { "is" } else { "are" };
     let cause = format!("only {connected} of {total} proxies {verb} connected to an agent replica that responds");
-    let mut finding = catalogue::PROXY_NOT_CONNECTED.found(subject.clone(), cause);
+    let mut problem = catalogue::PROXY_NOT_CONNECTED.problem(subject.clone(), cause);
 
     for proxy in absent.iter().filter(|proxy| !proxy.node.is_empty()) {
         let state = format!("{} is ready, and serves the configuration that it had last", proxy.node);
-        finding = finding.fact("proxy", state);
+        problem = problem.fact("proxy", state);
     }
     if let Some(live) = context.live {
         for gap in &live.request_gaps {
-            finding = finding.fact("agent", gap);
+            problem = problem.fact("agent", gap);
         }
     }
-    finding.fix(catalogue::PROXY_NOT_CONNECTED.fix)
+    problem.fix(catalogue::PROXY_NOT_CONNECTED.fix)
 }
 
 /// Why the proxies of a fleet aren't sent the last translation yet.
@@ -210,29 +211,29 @@ fn still_replacing(proxy: &ProxyFacts, generated: &GeneratedResources) -> Option
     ))
 }
 
-/// The finding that no proxy of the fleet is connected, with the infrastructure's error if there is one.
-fn no_proxy(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject) -> Finding {
+/// The problem that no proxy of the fleet is connected, with the infrastructure's error if there is one.
+fn no_proxy(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject) -> Problem {
     let cause = format!("no proxy of {ir_key} is connected to the agent");
-    let mut finding = catalogue::NO_PROXY.found(subject.clone(), cause);
+    let mut problem = catalogue::NO_PROXY.problem(subject.clone(), cause);
     let Some(infra) = context.infra(ir_key) else {
-        return finding.fix(catalogue::NO_PROXY.fix);
+        return problem.fix(catalogue::NO_PROXY.fix);
     };
 
     if let Some(hang) = processes::hang(infra, subject) {
         return hang;
     }
     if let Some(trouble) = &infra.trouble {
-        finding.cause = format!("{}: {trouble}", finding.cause);
+        problem.cause = format!("{}: {trouble}", problem.cause);
     }
     if let Some(restarts) = processes::restarts(infra, subject) {
-        finding = finding.fact("restarts", restarts.cause);
+        problem = problem.fact("restarts", restarts.cause);
     }
     if let Some(remedy) = &infra.remedy {
-        finding = finding.fix(Fix::command(remedy));
+        problem = problem.fix(Fix::command(remedy));
     }
     match &infra.rollout {
-        Some(failure) => rollout::with_failure(context, ir_key, finding, failure),
-        None => finding.fix(catalogue::NO_PROXY.fix),
+        Some(failure) => rollout::with_failure(context, ir_key, problem, failure),
+        None => problem.fix(catalogue::NO_PROXY.fix),
     }
 }
 
@@ -247,18 +248,18 @@ fn why_pending(delivery: &Delivery, generated: &GeneratedResources) -> Option<St
     ))
 }
 
-/// One line for a layer whose worst finding is `worst`, with `connected` proxies.
-fn summary_of(worst: &Finding, nacks: &[Nack<'_>], connected: usize) -> String {
-    if worst.code != catalogue::REJECTED.code() {
+/// One line for a layer whose worst problem is `worst`, with `connected` proxies.
+fn summary_of(worst: &Problem, nacks: &[Nack<'_>], connected: usize) -> String {
+    if worst.code != catalogue::REJECTED {
         return worst.cause.clone();
     }
-    let Some(worst_nack) = nacks.iter().find(|nack| nack.finding == *worst) else {
+    let Some(worst_nack) = nacks.iter().find(|nack| nack.problem == *worst) else {
         return worst.cause.clone();
     };
 
     let rejecting_proxies: BTreeSet<&str> = nacks
         .iter()
-        .filter(|nack| nack.finding.severity == worst.severity)
+        .filter(|nack| nack.problem.severity == worst.severity)
         .map(|nack| nack.node)
         .collect();
     format!(
@@ -323,7 +324,7 @@ fn contains_text(encoded: &[u8], text: &str) -> bool {
     encoded.windows(text.len().max(1)).any(|part| part == text.as_bytes())
 }
 
-/// A finding for each NACK that affects `generated`. It is an error if the object caused it, so that its last edit
+/// A problem for each NACK that affects `generated`. It is an error if the object caused it, so that its last edit
 /// isn't used, or if nothing is served; a warning if the object is still served as before.
 fn rejections<'p>(
     context: &ExplainContext<'_>,
@@ -347,7 +348,7 @@ fn rejections<'p>(
                 nacks.push(Nack {
                     node: &proxy.node,
                     kind: delivery.kind,
-                    finding: rejected_finding(context, ir_key, subject, &rejected),
+                    problem: rejected_problem(context, ir_key, subject, &rejected),
                 });
             }
         }
@@ -437,14 +438,14 @@ struct RejectedUpdate<'a> {
 }
 
 impl RejectedUpdate<'_> {
-    /// Adds to `finding` what was rejected, by which proxy, and Envoy's error.
-    fn with_evidence(&self, finding: Finding) -> Finding {
+    /// Adds to `problem` what was rejected, by which proxy, and Envoy's error.
+    fn with_evidence(&self, problem: Problem) -> Problem {
         let consequence = if self.has_previous_version {
             "it keeps its previous configuration"
         } else {
             "it has no previous configuration"
         };
-        finding
+        problem
             .fact("rejected", format!("the {}", self.kind.label()))
             .fact(
                 "proxy",
@@ -454,67 +455,67 @@ impl RejectedUpdate<'_> {
     }
 }
 
-/// The finding for one NACK.
-fn rejected_finding(
+/// The problem for one NACK.
+fn rejected_problem(
     context: &ExplainContext<'_>,
     ir_key: &str,
     subject: &ReportedObject,
     rejected: &RejectedUpdate<'_>,
-) -> Finding {
+) -> Problem {
     if let Some(address) = nack::taken_address(rejected.error) {
         let cause =
             format!("{address} is in use by another process on the proxy's host; the proxy retries automatically");
-        let finding = catalogue::PORT_TAKEN
-            .found(subject.clone(), cause)
+        let problem = catalogue::PORT_TAKEN
+            .problem(subject.clone(), cause)
             .fix(catalogue::PORT_TAKEN.fix);
-        return rejected.with_evidence(finding);
+        return rejected.with_evidence(problem);
     }
 
-    let finding = match nack::culprit(context, ir_key, rejected.error) {
+    let problem = match nack::culprit(context, ir_key, rejected.error) {
         Some(culprit) => {
             let is_subject = culprit.object.kind == subject.kind && culprit.object.key() == subject.key();
-            let mut finding = rejected.with_evidence(culprit_finding(culprit));
+            let mut problem = rejected.with_evidence(culprit_problem(culprit));
             if is_subject {
                 // The object's last edit isn't used, so this stays an error.
-                return finding;
+                return problem;
             }
-            finding.cause = format!(
+            problem.cause = format!(
                 "{}, which shares the {} with {subject}",
-                finding.cause,
+                problem.cause,
                 rejected.kind.label()
             );
-            finding
+            problem
         }
-        None => rejected.with_evidence(unknown_culprit_finding(subject)),
+        None => rejected.with_evidence(unknown_culprit_problem(subject)),
     };
 
     if rejected.has_previous_version {
-        downgrade_to_warning(finding, rejected.kind)
+        downgrade_to_warning(problem, rejected.kind)
     } else {
-        finding
+        problem
     }
 }
 
-/// The finding on the object that caused a NACK.
-fn culprit_finding(culprit: Culprit) -> Finding {
+/// The problem on the object that caused a NACK.
+fn culprit_problem(culprit: Culprit) -> Problem {
     let Culprit { object, path, proven } = culprit;
     let certainty = if proven { "proven" } else { "likely" };
     match path {
         Some(path) => catalogue::REJECTED
-            .found(object.clone(), format!("{path} of {object} ({certainty})"))
+            .problem(object.clone(), format!("{path} of {object} ({certainty})"))
             .fix(format!("correct `{path}` of {object}; see the NACK message above"))
             .at(path),
         None => catalogue::REJECTED
-            .found(object.clone(), format!("{object} ({certainty})"))
+            .problem(object.clone(), format!("{object} ({certainty})"))
             .fix(format!("correct {object}; see the NACK message above")),
     }
 }
 
-/// The finding for a NACK that can't be traced to an object.
-fn unknown_culprit_finding(subject: &ReportedObject) -> Finding {
+/// The problem for a NACK that can't be traced to an object.
+fn unknown_culprit_problem(subject: &ReportedObject) -> Problem {
     let command = subject.explain_command().words("--all -o wide");
     catalogue::REJECTED
-        .found(
+        .problem(
             subject.clone(),
             "the object that caused the rejection couldn't be identified",
         )
@@ -523,15 +524,15 @@ fn unknown_culprit_finding(subject: &ReportedObject) -> Finding {
         ))
 }
 
-/// Downgrades the finding to a warning: the object is still served, and only updates are blocked.
-fn downgrade_to_warning(finding: Finding, kind: ResourceType) -> Finding {
+/// Downgrades the problem to a warning: the object is still served, and only updates are blocked.
+fn downgrade_to_warning(problem: Problem, kind: ResourceType) -> Problem {
     let risk = format!(
         "a new or restarted proxy won't get this {}, and can't serve its traffic",
         kind.label()
     );
-    Finding {
+    Problem {
         severity: Severity::Warning,
-        ..finding
+        ..problem
     }
     .fact("risk", risk)
 }
@@ -617,7 +618,7 @@ mod tests {
         }
     }
 
-    fn delivery_layer(proxies: MaybeKnown<Vec<ProxyFacts>>) -> Layer {
+    fn delivery_layer(proxies: MaybeKnown<Vec<ProxyFacts>>) -> LayerResult {
         let fleet = FleetEvidence {
             snapshot: MaybeKnown::Is(SnapshotFacts {
                 table: table(),
@@ -662,7 +663,7 @@ mod tests {
         let summary = "1 of 3 proxies rejected the route configuration; the previous configuration is still served";
         assert_eq!(layer.summary, summary);
         let evidence: Vec<&str> = layer
-            .findings
+            .problems
             .iter()
             .flat_map(|f| &f.evidence)
             .map(|fact| fact.text.as_str())
@@ -690,9 +691,9 @@ mod tests {
         assert_eq!(layer.summary, "1 of 2 proxies rejected the route configuration");
         assert!(
             layer
-                .findings
+                .problems
                 .iter()
-                .flat_map(|finding| &finding.evidence)
+                .flat_map(|problem| &problem.evidence)
                 .all(|fact| fact.label != "risk")
         );
     }
@@ -734,9 +735,9 @@ mod tests {
                 layer.verdict == Verdict::Unknown && layer.summary.contains("1 of 2"),
                 "{layer:?}"
             );
-            assert_eq!(layer.findings[0].code, "EGX-4106");
+            assert_eq!(layer.problems[0].code.code(), "EGX-4106");
             assert!(
-                layer.findings[0].evidence[0].text.starts_with("b is ready"),
+                layer.problems[0].evidence[0].text.starts_with("b is ready"),
                 "{layer:?}"
             );
         }
@@ -799,7 +800,7 @@ mod tests {
         let layer = delivery_layer(MaybeKnown::Is(Vec::new()));
         assert_eq!(layer.verdict, Verdict::No);
         assert_eq!(
-            layer.findings.first().map(|finding| finding.code.as_str()),
+            layer.problems.first().map(|problem| problem.code.code()).as_deref(),
             Some("EGX-4101")
         );
     }

@@ -1,8 +1,9 @@
-//! Findings for endpoints that are ready according to service discovery but fail in Envoy.
+//! Problems for endpoints that are ready according to service discovery but fail in Envoy.
 
 use gateway_evidence::live::{AdminFacts, EndpointFailure, FailingEndpoint};
 use gateway_findings::catalogue;
-use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::age;
 
 /// How many addresses are named; the others are counted.
@@ -16,8 +17,8 @@ pub(super) fn refusing_endpoints<'a>(
     failing_endpoints(admin, cluster).filter(|endpoint| matches!(endpoint.what, EndpointFailure::Refuses { .. }))
 }
 
-/// One finding for each kind of endpoint failure in `cluster`.
-pub(crate) fn findings(admin: &AdminFacts, cluster: &str, subject: &ReportedObject) -> Vec<Finding> {
+/// One problem for each kind of endpoint failure in `cluster`.
+pub(crate) fn problems(admin: &AdminFacts, cluster: &str, subject: &ReportedObject) -> Vec<Problem> {
     let mut refusing = Vec::new();
     let mut maybe_refusing = Vec::new();
     let mut returning_errors = Vec::new();
@@ -54,7 +55,7 @@ pub(crate) fn findings(admin: &AdminFacts, cluster: &str, subject: &ReportedObje
     groups
         .iter()
         .filter(|group| !group.endpoints.is_empty())
-        .map(|group| group.finding(subject, cluster, total))
+        .map(|group| group.problem(subject, cluster, total))
         .collect()
 }
 
@@ -69,8 +70,8 @@ struct FailureGroup<'a> {
 }
 
 impl FailureGroup<'_> {
-    /// The finding for these endpoints of `cluster`, which has `total` endpoints.
-    fn finding(&self, subject: &ReportedObject, cluster: &str, total: usize) -> Finding {
+    /// The problem for these endpoints of `cluster`, which has `total` endpoints.
+    fn problem(&self, subject: &ReportedObject, cluster: &str, total: usize) -> Problem {
         let Self {
             endpoints,
             severity,
@@ -82,17 +83,17 @@ impl FailureGroup<'_> {
             (1, _) => format!("1 of {total} endpoints of cluster {cluster} {singular}"),
             (number, _) => format!("{number} of {total} endpoints of cluster {cluster} {plural}"),
         };
-        let mut finding = catalogue::NO_CONNECTION.found(subject.clone(), cause);
-        finding.severity = *severity;
+        let mut problem = catalogue::NO_CONNECTION.problem(subject.clone(), cause);
+        problem.severity = *severity;
 
         for endpoint in endpoints.iter().take(MAX_LISTED_ENDPOINTS) {
-            finding = finding.fact("endpoint", describe_failure(endpoint));
+            problem = problem.fact("endpoint", describe_failure(endpoint));
         }
         let unlisted = endpoints.len().saturating_sub(MAX_LISTED_ENDPOINTS);
         if unlisted > 0 {
-            finding = finding.fact("endpoints", format!("and {unlisted} more"));
+            problem = problem.fact("endpoints", format!("and {unlisted} more"));
         }
-        finding.fix(catalogue::NO_CONNECTION.fix)
+        problem.fix(catalogue::NO_CONNECTION.fix)
     }
 }
 

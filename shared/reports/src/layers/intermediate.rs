@@ -7,7 +7,8 @@ use std::sync::Arc;
 use gateway_api::backend::Backend;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_findings::catalogue;
-use gateway_findings::report::{Fact, Finding, Layer, LayerName, REFERS_TO, Severity};
+use gateway_findings::problem::{LayerResult, Problem, Referent};
+use gateway_findings::report::{Fact, LayerName, Severity};
 use gateway_findings::words::{count, list};
 use gateway_ir::destination::{DestinationSetting, RouteDestination};
 use gateway_ir::metadata::ResourceMetadata;
@@ -17,7 +18,7 @@ use gateway_translate::decision::{
 };
 use serde_json::Value;
 
-use super::listener_fault::listener_findings;
+use super::listener_fault::fault_problems;
 use super::{reference_fault, shadow, weights};
 use crate::checks;
 use crate::facts::localities::panic_threshold_in;
@@ -50,40 +51,37 @@ impl<'a> IrCounts<'a> {
 }
 
 /// The IR layer for `parents` of `route`.
-pub(crate) fn layer(context: &ExplainContext<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Layer {
-    let mut findings = route_findings(context, route, parents);
+pub(crate) fn layer(context: &ExplainContext<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> LayerResult {
+    let mut problems = route_problems(context, route, parents);
     let fleets = count_by_fleet(parents);
     let descriptions: Vec<String> = fleets
         .iter()
         .map(|(ir_key, counts)| describe_counts(ir_key, counts))
         .collect();
 
-    let has_error = findings.iter().any(|finding| finding.severity == Severity::Error);
+    let has_error = problems.iter().any(|problem| problem.severity == Severity::Error);
     if !has_error {
-        if let Some(pending) = findings
-            .iter()
-            .find(|finding| finding.code == catalogue::NOT_ASKED.code())
-        {
-            let layer = Layer::unknown(LayerName::Ir, &pending.cause);
-            return Layer { findings, ..layer };
+        if let Some(pending) = problems.iter().find(|problem| problem.code == catalogue::NOT_ASKED) {
+            let layer = LayerResult::unknown(LayerName::Ir, &pending.cause);
+            return LayerResult { problems, ..layer };
         }
         if fleets.values().any(|counts| counts.routes > 0) {
-            let layer = Layer::yes(LayerName::Ir, descriptions.join("; "));
-            return Layer { findings, ..layer };
+            let layer = LayerResult::yes(LayerName::Ir, descriptions.join("; "));
+            return LayerResult { problems, ..layer };
         }
-        findings.insert(0, no_routes_finding(context, route));
+        problems.insert(0, no_routes_problem(context, route));
     }
 
-    let mut layer = Layer::no(LayerName::Ir, summary(&findings), findings);
+    let mut layer = LayerResult::no(LayerName::Ir, summary(&problems), problems);
     for description in descriptions {
         layer.evidence.push(Fact::new("became", description));
     }
     layer
 }
 
-/// The findings of this layer for `parents` of `route`, the most severe first.
-fn route_findings(context: &ExplainContext<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Vec<Finding> {
-    let mut findings = Vec::new();
+/// The problems of this layer for `parents` of `route`, the most severe first.
+fn route_problems(context: &ExplainContext<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Vec<Problem> {
+    let mut problems = Vec::new();
     let mut has_served_parent = false;
     for parent in parents {
         let ParentOutcome::Ours {
@@ -97,30 +95,30 @@ fn route_findings(context: &ExplainContext<'_>, route: &RouteFragment, parents: 
         };
         has_served_parent = true;
 
-        findings.extend(policy::fail_closed_findings(context, parent));
+        problems.extend(policy::fail_closed_problems(context, parent));
         for listener in listeners {
             // A Route that works on one port is still reported as broken on another that isn't ready.
             if let ListenerOutcome::Attached {
                 listener_ready: false, ..
             } = listener.outcome
             {
-                findings.extend(listener_findings(context, gateway, &listener.ir_name));
+                problems.extend(fault_problems(context, gateway, &listener.ir_name));
             }
         }
-        findings.extend(without_ready_endpoints(context, route, parent));
-        findings.extend(without_effect(context, parent));
-        findings.extend(checks::route_findings(context, route, parent));
-        findings.extend(unencrypted_datagrams(context, route, parent));
-        findings.extend(reference_fault::others(context, route, parent));
+        problems.extend(without_ready_endpoints(context, route, parent));
+        problems.extend(without_effect(context, parent));
+        problems.extend(checks::route_problems(context, route, parent));
+        problems.extend(unencrypted_datagrams(context, route, parent));
+        problems.extend(reference_fault::others(context, route, parent));
     }
     if has_served_parent {
-        findings.extend(weights::rules_without_traffic(context, route));
-        findings.extend(shadow::findings(context, route, parents));
+        problems.extend(weights::rules_without_traffic(context, route));
+        problems.extend(shadow::problems(context, route, parents));
     }
 
-    findings.dedup();
-    findings.sort_by_key(|finding| finding.severity);
-    findings
+    problems.dedup();
+    problems.sort_by_key(|problem| problem.severity);
+    problems
 }
 
 /// Counts the IR that `parents` generated on ready listeners, for each fleet.
@@ -153,11 +151,11 @@ fn count_by_fleet<'a>(parents: &[&'a ParentDecision]) -> BTreeMap<&'a Arc<str>, 
     fleets
 }
 
-/// The finding for a Route that has no error, and still generated no IR route.
-fn no_routes_finding(context: &ExplainContext<'_>, route: &RouteFragment) -> Finding {
+/// The problem for a Route that has no error, and still generated no IR route.
+fn no_routes_problem(context: &ExplainContext<'_>, route: &RouteFragment) -> Problem {
     let subject = context.subject(route.kind.kind(), &route.key);
     catalogue::NO_ROUTES
-        .found(subject, "no rule of the Route is programmed on any listener")
+        .problem(subject, "no rule of the Route is programmed on any listener")
         .at("spec.rules")
         .fix(catalogue::NO_ROUTES.fix)
 }
@@ -188,18 +186,18 @@ fn settings<'d>(
     destination.settings.iter().chain(shared)
 }
 
-/// A finding for each backend that has endpoints, none of them ready: Envoy gets them as draining.
+/// A problem for each backend that has endpoints, none of them ready: Envoy gets them as draining.
 fn without_ready_endpoints(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     parent: &ParentDecision,
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
         return Vec::new();
     };
     let manifest = LazyCell::new(|| context.route_manifest(route.kind, &route.key));
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for (listener, destination) in listener_destinations(parent) {
         let is_partly_served = settings(listener, destination).any(has_ready_endpoint);
         for setting in settings(listener, destination) {
@@ -207,19 +205,19 @@ fn without_ready_endpoints(
                 continue;
             }
             let effect = unready_backend_effect(context, ir_key, listener, destination, setting, is_partly_served);
-            let mut finding = unready_backend_finding(context, route, setting, &effect);
+            let mut problem = unready_backend_problem(context, route, setting, &effect);
             if let Some(metadata) = &setting.metadata {
-                finding.path = reference_to(&manifest, metadata);
+                problem.path = reference_to(&manifest, metadata);
             }
             if is_partly_served {
-                finding.severity = Severity::Warning;
+                problem.severity = Severity::Warning;
             }
-            if !findings.contains(&finding) {
-                findings.push(finding);
+            if !problems.contains(&problem) {
+                problems.push(problem);
             }
         }
     }
-    findings
+    problems
 }
 
 fn has_ready_endpoint(setting: &DestinationSetting) -> bool {
@@ -262,13 +260,13 @@ fn unready_backend_effect(
     }
 }
 
-/// The finding for a backend without a ready endpoint. Its cause ends with `effect`.
-fn unready_backend_finding(
+/// The problem for a backend without a ready endpoint. Its cause ends with `effect`.
+fn unready_backend_problem(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     setting: &DestinationSetting,
     effect: &str,
-) -> Finding {
+) -> Problem {
     let name = match &setting.metadata {
         Some(metadata) => format!("{} {}/{}", metadata.kind, metadata.namespace, metadata.name),
         None => setting.name.to_string(),
@@ -277,14 +275,20 @@ fn unready_backend_finding(
         1 => format!("the only endpoint of {name} isn't ready{effect}"),
         total => format!("none of the {total} endpoints of {name} is ready{effect}"),
     };
-    catalogue::NO_READY_ENDPOINTS
-        .found(context.subject(route.kind.kind(), &route.key), cause)
-        .fix(format!("check why no pod of {name} is ready"))
-        .fact(REFERS_TO, name)
+    let problem = catalogue::NO_READY_ENDPOINTS
+        .problem(context.subject(route.kind.kind(), &route.key), cause)
+        .fix(format!("check why no pod of {name} is ready"));
+    match &setting.metadata {
+        Some(backend) => problem.referring_to(Referent::new(
+            &backend.kind,
+            &ObjectKey::new(&backend.namespace, &backend.name),
+        )),
+        None => problem,
+    }
 }
 
-/// Findings for settings that have no effect on the Backends that a Route sends to.
-fn without_effect(context: &ExplainContext<'_>, parent: &ParentDecision) -> Vec<Finding> {
+/// Problems for settings that have no effect on the Backends that a Route sends to.
+fn without_effect(context: &ExplainContext<'_>, parent: &ParentDecision) -> Vec<Problem> {
     let mut keys = BTreeSet::new();
     for (listener, destination) in listener_destinations(parent) {
         for setting in settings(listener, destination) {
@@ -296,28 +300,28 @@ fn without_effect(context: &ExplainContext<'_>, parent: &ParentDecision) -> Vec<
         }
     }
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for key in &keys {
         if let Some(backend) = context.outcome.resources.backends().get(key)
             && let Some(field) = backend::without_effect(&backend.spec)
         {
             let path = format!("spec.{field}");
-            let finding = catalogue::NO_EFFECT_YET
-                .found(
+            let problem = catalogue::NO_EFFECT_YET
+                .problem(
                     context.subject(Backend::KIND, &backend.key()),
                     format!("{path} has no effect"),
                 )
                 .at(path)
                 .fix("no action is needed unless you rely on this setting");
-            findings.push(finding);
+            problems.push(problem);
         }
     }
-    findings
+    problems
 }
 
-/// Findings for backends of a UDPRoute that have TLS configured, which only applies to TCP connections (GEP-1897).
-fn unencrypted_datagrams(context: &ExplainContext<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
-    let mut findings = Vec::new();
+/// Problems for backends of a UDPRoute that have TLS configured, which only applies to TCP connections (GEP-1897).
+fn unencrypted_datagrams(context: &ExplainContext<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Problem> {
+    let mut problems = Vec::new();
     for (listener, layer4_route) in parent.layer4_routes() {
         if !matches!(layer4_route, Layer4Route::Udp(_)) {
             continue;
@@ -329,25 +333,25 @@ fn unencrypted_datagrams(context: &ExplainContext<'_>, route: &RouteFragment, pa
             if setting.tls.is_some()
                 && let Some(backend) = &setting.metadata
             {
-                findings.push(unencrypted_backend_finding(context, route, backend));
+                problems.push(unencrypted_backend_problem(context, route, backend));
             }
         }
     }
-    findings
+    problems
 }
 
-fn unencrypted_backend_finding(
+fn unencrypted_backend_problem(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     backend: &ResourceMetadata,
-) -> Finding {
+) -> Problem {
     let ResourceMetadata {
         kind, namespace, name, ..
     } = backend;
     let cause = format!("UDP traffic to {kind} {namespace}/{name} is unencrypted: its TLS settings apply only to TCP");
-    let mut finding = catalogue::NO_EFFECT_YET.found(context.subject(route.kind.kind(), &route.key), cause);
-    finding.path = reference_to(&context.route_manifest(route.kind, &route.key), backend);
-    finding.fix("encrypt the traffic in the client and backend, and configure TLS on TCP ports only")
+    let mut problem = catalogue::NO_EFFECT_YET.problem(context.subject(route.kind.kind(), &route.key), cause);
+    problem.path = reference_to(&context.route_manifest(route.kind, &route.key), backend);
+    problem.fix("encrypt the traffic in the client and backend, and configure TLS on TCP ports only")
 }
 
 /// The field path of the backendRef in a Route's manifest that matches `metadata`.
@@ -399,21 +403,18 @@ fn describe_counts(ir_key: &str, counts: &IrCounts<'_>) -> String {
     format!("{ir_key}: {routes} to {destinations} with {endpoints}")
 }
 
-/// The first finding in a few words.
-fn summary(findings: &[Finding]) -> String {
-    let Some((first, others)) = findings.split_first() else {
+/// The first problem in a few words.
+fn summary(problems: &[Problem]) -> String {
+    let Some((first, others)) = problems.split_first() else {
         return String::new();
     };
-    let definition = catalogue::CATALOGUE
-        .iter()
-        .find(|definition| definition.code() == first.code);
-    let title = lowercase_first(definition.map_or("unknown error", |definition| definition.title));
+    let title = lowercase_first(first.code.title);
     let more = match others.len() {
         0 => String::new(),
         number => format!(", and {number} more"),
     };
-    match first.evidence.iter().find(|fact| fact.label == REFERS_TO) {
-        Some(reference) => format!("{title}: {}{more}", reference.text),
+    match &first.refers_to {
+        Some(referent) => format!("{title}: {referent}{more}"),
         None => format!("{title}{more}"),
     }
 }

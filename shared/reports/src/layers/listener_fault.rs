@@ -8,16 +8,17 @@ use gateway_api::kubernetes::secret::TLS_SECRET_TYPE;
 use gateway_evidence::certificate::{ISSUER_ANNOTATION, VALID_FROM, covers, in_pem};
 use gateway_findings::catalogue;
 use gateway_findings::fix::{Fix, candidates};
-use gateway_findings::report::{Finding, REFERS_TO, ReportedObject};
+use gateway_findings::problem::{Problem, Referent};
+use gateway_findings::report::ReportedObject;
 use gateway_findings::shell::ShellCommand;
+use gateway_resources::reference_finder::Reference;
 use gateway_translate::decision::ParentDecision;
 use gateway_translate::fleets::fleet::ListenerContext;
 use gateway_translate::secrets::starts_too_late;
-use serde_json::Value;
 
-use super::attachment::{conflict_finding, is_conflict, listener_owner};
+use super::attachment::{conflict_problem, is_conflict, listener_owner};
 use super::remedy::{GrantSide, create_grant};
-use crate::facts::{ExplainContext, reference_at};
+use crate::facts::ExplainContext;
 
 /// The annotations that make cert-manager create a Certificate for each Secret of a Gateway or ListenerSet.
 const ISSUER_ANNOTATIONS: [&str; 2] = ["cert-manager.io/issuer", "cert-manager.io/cluster-issuer"];
@@ -25,44 +26,44 @@ const ISSUER_ANNOTATIONS: [&str; 2] = ["cert-manager.io/issuer", "cert-manager.i
 /// The annotation with the names of the listeners for which it doesn't.
 const IGNORED_LISTENERS: &str = "cert-manager.io/ignore-tls-listeners";
 
-/// The findings that keep a listener from being served, except conflicts, which layer 1 reports.
-pub(crate) fn listener_findings(context: &ExplainContext<'_>, gateway: &ObjectKey, ir_name: &str) -> Vec<Finding> {
+/// The problems that keep a listener from being served, except conflicts, which layer 1 reports.
+pub(crate) fn fault_problems(context: &ExplainContext<'_>, gateway: &ObjectKey, ir_name: &str) -> Vec<Problem> {
     let gateway_context = context.outcome.translation.gateway(gateway);
     let Some(listener) = gateway_context.and_then(|gateway_context| gateway_context.listener(ir_name)) else {
         return Vec::new();
     };
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for fault in &listener.faults {
         if !is_conflict(fault.reason) {
-            findings.push(fault_finding(context, gateway, listener, fault));
+            problems.push(fault_problem(context, gateway, listener, fault));
         }
     }
-    if findings.is_empty() && !listener.ready {
-        findings.push(not_ready_finding(context, gateway, listener));
+    if problems.is_empty() && !listener.ready {
+        problems.push(not_ready_problem(context, gateway, listener));
     }
-    findings
+    problems
 }
 
-/// The finding on a listener that isn't ready, and has no fault other than a conflict.
-fn not_ready_finding(context: &ExplainContext<'_>, gateway: &ObjectKey, listener: &ListenerContext) -> Finding {
-    if let Some((_, finding)) = conflict_finding(context, gateway, listener) {
-        return finding;
+/// The problem on a listener that isn't ready, and has no fault other than a conflict.
+fn not_ready_problem(context: &ExplainContext<'_>, gateway: &ObjectKey, listener: &ListenerContext) -> Problem {
+    if let Some((_, problem)) = conflict_problem(context, gateway, listener) {
+        return problem;
     }
     let cause = format!("listener {} isn't ready", listener.listener.name);
     let explain_gateway = ShellCommand::explain("Gateway", &gateway.namespace, &gateway.name);
     catalogue::LISTENER_NOT_READY
-        .found(listener_owner(context, listener), cause)
+        .problem(listener_owner(context, listener), cause)
         .fix(explain_gateway.to_string())
 }
 
-/// The finding on one fault of a listener.
-fn fault_finding(
+/// The problem on one fault of a listener.
+fn fault_problem(
     context: &ExplainContext<'_>,
     gateway: &ObjectKey,
     listener: &ListenerContext,
     fault: &Diagnostic,
-) -> Finding {
+) -> Problem {
     let name = &listener.listener.name;
     let owner = listener_owner(context, listener);
     let path = fault.path.to_string();
@@ -71,30 +72,34 @@ fn fault_finding(
     let Some(secret) = certificate_secret(context, &owner, &path) else {
         let fix = listener_field_fix(&owner, &path);
         return catalogue::LISTENER_NOT_READY
-            .found(owner, cause)
+            .problem(owner, cause)
             .at(path)
+            .for_fault(fault)
             .fact("reason", fault.reason)
             .fix(fix);
     };
 
-    let finding = if let Some(origin) = &fault.origin {
+    let problem = if let Some(origin) = &fault.origin {
         let cause = format!("listener {name} of {gateway}: {}", fault.message);
-        invalid_certificate_finding(context, origin, cause)
+        invalid_certificate_problem(context, origin, cause)
     } else if fault.reason == "RefNotPermitted" {
         let grant = certificate_grant(&owner, &secret);
         catalogue::CERTIFICATE_NOT_PERMITTED
-            .found(owner, cause)
+            .problem(owner, cause)
             .at(path)
             .fix(grant)
     } else if context.outcome.resources.secrets().get(&secret).is_none()
         && let Some(annotation) = issuer_annotation(context, gateway, listener)
     {
-        unissued_finding(context, listener, &path, &secret, annotation)
+        unissued_problem(context, listener, &path, &secret, annotation)
     } else {
         let fixes = missing_certificate_fixes(context, listener, &path, &secret);
-        catalogue::NO_SUCH_CERTIFICATE.found(owner, cause).at(path).fixes(fixes)
+        catalogue::NO_SUCH_CERTIFICATE
+            .problem(owner, cause)
+            .at(path)
+            .fixes(fixes)
     };
-    finding.fact(REFERS_TO, format!("Secret {secret}"))
+    problem.for_fault(fault).referring_to(Referent::new("Secret", &secret))
 }
 
 /// The fix for the field at `path` of a listener. An entry of `allowedRoutes.kinds` is removed as a whole.
@@ -105,8 +110,8 @@ fn listener_field_fix(owner: &ReportedObject, path: &str) -> Fix {
     }
 }
 
-/// The finding on a listener's Secret that exists and can't be used.
-fn invalid_certificate_finding(context: &ExplainContext<'_>, origin: &Origin, cause: String) -> Finding {
+/// The problem on a listener's Secret that exists and can't be used.
+fn invalid_certificate_problem(context: &ExplainContext<'_>, origin: &Origin, cause: String) -> Problem {
     let Origin { kind, key, path } = origin;
     let secret = context.subject(kind, key);
     if path.is_root() {
@@ -115,18 +120,18 @@ fn invalid_certificate_finding(context: &ExplainContext<'_>, origin: &Origin, ca
                 "check the clocks of the certificate's issuer and of the agent's node; if they are right, keep the \
                  previous certificate in Secret {key} until {start}"
             );
-            let finding = catalogue::CERTIFICATE_INVALID.found(secret, cause);
-            return finding.fact(VALID_FROM, start).fix(fix);
+            let problem = catalogue::CERTIFICATE_INVALID.problem(secret, cause);
+            return problem.fact(VALID_FROM, start).fix(fix);
         }
         let fix = format!("replace tls.crt and tls.key of Secret {key} with a matching pair that hasn't expired");
-        return catalogue::CERTIFICATE_INVALID.found(secret, cause).fix(fix);
+        return catalogue::CERTIFICATE_INVALID.problem(secret, cause).fix(fix);
     }
 
     // The only field with a fault of its own is the Secret's type.
     let path = path.to_string();
     let fix = Fix::set(&secret, &path, TLS_SECRET_TYPE)
         .with("by recreating the Secret if it is in a cluster (its type is immutable)");
-    catalogue::CERTIFICATE_INVALID.found(secret, cause).at(path).fix(fix)
+    catalogue::CERTIFICATE_INVALID.problem(secret, cause).at(path).fix(fix)
 }
 
 /// When a certificate in the chain of `secret` becomes valid, if that is too late to serve it.
@@ -163,14 +168,14 @@ fn issuer_annotation(context: &ExplainContext<'_>, gateway: &ObjectKey, listener
     Some(format!("{name} of Gateway {gateway}"))
 }
 
-/// The finding on the missing `secret` at `path`, which `annotation` asks cert-manager for.
-fn unissued_finding(
+/// The problem on the missing `secret` at `path`, which `annotation` asks cert-manager for.
+fn unissued_problem(
     context: &ExplainContext<'_>,
     listener: &ListenerContext,
     path: &str,
     secret: &ObjectKey,
     annotation: String,
-) -> Finding {
+) -> Problem {
     let owner = listener_owner(context, listener);
     let name = &listener.listener.name;
     let cause = format!("listener {name}: cert-manager hasn't issued Secret {secret}");
@@ -179,23 +184,25 @@ fn unissued_finding(
         secret.name, secret.namespace
     );
 
-    let finding = if listener.listener.hostname.is_none() {
+    let problem = if listener.listener.hostname.is_none() {
         let cause = format!("{cause}, because it skips a listener without a hostname");
         let fix = format!("set `hostname` of listener {name}, or {own_certificate}");
-        catalogue::NO_SUCH_CERTIFICATE.found(owner, cause).fix(fix)
+        catalogue::NO_SUCH_CERTIFICATE.problem(owner, cause).fix(fix)
     } else if *secret.namespace != *owner.namespace {
         let cause = format!("{cause}, because it skips a reference to another namespace");
-        catalogue::NO_SUCH_CERTIFICATE.found(owner, cause).fix(own_certificate)
+        catalogue::NO_SUCH_CERTIFICATE
+            .problem(owner, cause)
+            .fix(own_certificate)
     } else {
         let describe = ShellCommand::new("kubectl describe certificate")
             .argument(&secret.name)
             .namespace(&secret.namespace);
         catalogue::NO_SUCH_CERTIFICATE
-            .found(owner, cause)
+            .problem(owner, cause)
             .fact(ISSUER_ANNOTATION, annotation)
             .fix(format!("find out why the Certificate isn't ready: {describe}"))
     };
-    finding.at(path)
+    problem.at(path)
 }
 
 /// The fix that permits a Gateway or ListenerSet to use a Secret in another namespace.
@@ -284,8 +291,5 @@ fn certificate_secret(context: &ExplainContext<'_>, parent: &ReportedObject, pat
     }
     let object = context.outcome.resources.get(&parent.kind, &parent.object_key())?;
     let manifest = object.manifest().ok()?;
-    let (_, reference) = reference_at(&manifest, path)?;
-    let name = reference.get("name")?.as_str()?;
-    let namespace = reference.get("namespace").and_then(Value::as_str);
-    Some(ObjectKey::new(namespace.unwrap_or(&parent.namespace), name))
+    Some(Reference::around(&manifest, path)?.key(&parent.namespace))
 }

@@ -8,7 +8,8 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{RawId, RawKind};
 use gateway_findings::catalogue;
 use gateway_findings::fix::{self, Fix, candidates, namespaces};
-use gateway_findings::report::{Fact, Finding, ReportedObject};
+use gateway_findings::problem::{Lookup, Problem, Referent};
+use gateway_findings::report::{Fact, ReportedObject};
 use gateway_findings::words::list;
 use gateway_ir::infra::PORTS_OF_THE_PROXY;
 use gateway_translate::attachment::{hostnames, kinds};
@@ -26,14 +27,14 @@ use crate::facts::ExplainContext;
 /// Why a parent doesn't accept a Route.
 pub(super) struct AttachmentRefusal {
     pub(crate) summary: String,
-    pub(crate) findings: Vec<Finding>,
+    pub(crate) problems: Vec<Problem>,
 }
 
 impl AttachmentRefusal {
-    pub(super) fn new(summary: String, finding: Finding) -> Self {
+    pub(super) fn new(summary: String, problem: Problem) -> Self {
         Self {
             summary,
-            findings: vec![finding],
+            problems: vec![problem],
         }
     }
 }
@@ -73,10 +74,10 @@ enum Obstacle {
 struct ListenerRefusal {
     obstacle: Obstacle,
     summary: String,
-    finding: Finding,
+    problem: Problem,
 }
 
-/// Why no listener accepts the Route: one finding, for the listener that is closest to accepting it. `target` is what
+/// Why no listener accepts the Route: one problem, for the listener that is closest to accepting it. `target` is what
 /// the parentRef names, and `gateway` is its Gateway.
 pub(super) fn no_listener(
     context: &ExplainContext<'_>,
@@ -89,7 +90,7 @@ pub(super) fn no_listener(
     let attachment = AttachmentContext::new(context, route, parent, target, gateway, subject);
     let mut refusals = Vec::new();
     for (index, decision) in parent.listeners().iter().enumerate() {
-        let (summary, finding) = match &decision.outcome {
+        let (summary, problem) = match &decision.outcome {
             ListenerOutcome::Attached { .. } | ListenerOutcome::OtherSection | ListenerOutcome::OtherPort => continue,
             // These two faults are in the Route, so they are the same for every listener.
             ListenerOutcome::NotOneRule { rules } => return attachment.not_one_rule(*rules),
@@ -107,7 +108,7 @@ pub(super) fn no_listener(
         refusals.push(ListenerRefusal {
             obstacle,
             summary,
-            finding,
+            problem,
         });
     }
     closest_refusal(refusals).unwrap_or_else(|| attachment.no_such_listener())
@@ -120,15 +121,15 @@ fn closest_refusal(mut refusals: Vec<ListenerRefusal>) -> Option<AttachmentRefus
     let ListenerRefusal {
         obstacle,
         summary,
-        mut finding,
+        mut problem,
     } = refusals.next()?;
 
     // An equal fix means that one change serves both listeners.
     let mut rival_fixes = Vec::new();
     for rival in refusals {
         if rival.obstacle == obstacle
-            && let Some(fix) = rival.finding.fix.into_iter().next()
-            && finding.fix.first() != Some(&fix)
+            && let Some(fix) = rival.problem.fix.into_iter().next()
+            && problem.fix.first() != Some(&fix)
         {
             rival_fixes.push(fix);
         }
@@ -136,17 +137,17 @@ fn closest_refusal(mut refusals: Vec<ListenerRefusal>) -> Option<AttachmentRefus
 
     // The user has to choose a listener, or to make a second change, so no fix can be applied.
     if !rival_fixes.is_empty() || obstacle == Obstacle::AllowedRoutesAndHostname {
-        let mut fixes = std::mem::take(&mut finding.fix);
+        let mut fixes = std::mem::take(&mut problem.fix);
         let later_fixes = fixes.split_off(fixes.len().min(1));
         fixes.extend(rival_fixes);
         fixes.extend(later_fixes);
-        finding.fix = candidates::one_of(fixes.into_iter().map(Fix::by_hand));
+        problem.fix = candidates::one_of(fixes.into_iter().map(Fix::by_hand));
     }
-    Some(AttachmentRefusal::new(summary, finding))
+    Some(AttachmentRefusal::new(summary, problem))
 }
 
 /// For a Route that some of the parentRef's listeners accept: the others that reject it only for its namespace. These
-/// aren't findings, since such a listener is usually closed on purpose, like one that only redirects to HTTPS.
+/// aren't problems, since such a listener is usually closed on purpose, like one that only redirects to HTTPS.
 pub(super) fn refused_elsewhere(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
@@ -384,37 +385,38 @@ impl<'a> AttachmentContext<'a> {
             "a {} must have exactly one rule, but has {rules}",
             self.route.kind.kind()
         );
-        let finding = catalogue::RULE_NOT_USED
-            .found(self.subject.clone(), summary.clone())
+        let problem = catalogue::RULE_NOT_USED
+            .problem(self.subject.clone(), summary.clone())
             .at("spec.rules")
             .fix("create one Route for each rule, and attach each to its own listener");
-        AttachmentRefusal::new(summary, finding)
+        AttachmentRefusal::new(summary, problem)
     }
 
     fn no_usable_rule(&self) -> AttachmentRefusal {
         AttachmentRefusal {
             summary: "none of its rules can be used".to_owned(),
-            findings: reference_fault::others(self.context, self.route, self.parent),
+            problems: reference_fault::others(self.context, self.route, self.parent),
         }
     }
 
-    /// The summary and finding for when the more specific listener `closer` takes the hostnames that the Route shares
+    /// The summary and problem for when the more specific listener `closer` takes the hostnames that the Route shares
     /// with this one.
-    fn hostname_taken_by(&self, closer: &str) -> (String, Finding) {
+    fn hostname_taken_by(&self, closer: &str) -> (String, Problem) {
         let wanted = list(self.hostnames(), "and");
-        let finding = catalogue::NO_COMMON_HOSTNAME
-            .found(
+        let problem = catalogue::NO_COMMON_HOSTNAME
+            .problem(
                 self.subject.clone(),
                 format!("{wanted} belongs to listener {closer}, whose hostname is more specific"),
             )
+            .resting_on(self.hostnames().iter().cloned().map(Lookup::Hostname))
             .at("spec.hostnames")
             .fact("asked", wanted)
             .fixes(self.other_listeners());
-        (format!("listener {closer} takes precedence for its hostnames"), finding)
+        (format!("listener {closer} takes precedence for its hostnames"), problem)
     }
 
-    /// The summary and finding for when the listener at `index`, which is for `hostname`, has none of the Route's.
-    fn no_hostname(&self, index: usize, decision: &ListenerDecision, hostname: Option<&str>) -> (String, Finding) {
+    /// The summary and problem for when the listener at `index`, which is for `hostname`, has none of the Route's.
+    fn no_hostname(&self, index: usize, decision: &ListenerDecision, hostname: Option<&str>) -> (String, Problem) {
         let target = self.target;
         let name = &decision.listener;
         let path = format!("spec.listeners[{index}].hostname");
@@ -428,8 +430,15 @@ impl<'a> AttachmentContext<'a> {
             "the Route is for {wanted}, but listener {name} of {} is for {allowed}",
             target.key
         );
-        let finding = catalogue::NO_COMMON_HOSTNAME
-            .found(self.subject.clone(), cause)
+        let problem = catalogue::NO_COMMON_HOSTNAME
+            .problem(self.subject.clone(), cause)
+            .resting_on(
+                self.hostnames()
+                    .iter()
+                    .cloned()
+                    .chain(hostname.map(str::to_owned))
+                    .map(Lookup::Hostname),
+            )
             .at("spec.hostnames")
             .fact("allowed", format!("{allowed} ({path} of {target})"))
             .fact("asked", wanted)
@@ -437,15 +446,15 @@ impl<'a> AttachmentContext<'a> {
         let Some(hostname) = hostname else {
             return (
                 "another listener takes precedence for all its hostnames".to_owned(),
-                finding,
+                problem,
             );
         };
 
         let accept_all = Fix::remove(&self.target_subject(), &path)
             .with("to accept every hostname")
             .by_hand();
-        let finding = with_alternatives(finding, [self.move_hostnames_into(hostname)]).fix(accept_all);
-        (format!("no hostname in common with {hostname}"), finding)
+        let problem = with_alternatives(problem, [self.move_hostnames_into(hostname)]).fix(accept_all);
+        (format!("no hostname in common with {hostname}"), problem)
     }
 
     /// The fix that replaces each hostname of the Route with the closest one that `listener_hostname` matches.
@@ -461,8 +470,8 @@ impl<'a> AttachmentContext<'a> {
         if is_guess { fix.by_hand() } else { fix }
     }
 
-    /// The summary and finding for when the listener at `index` allows only the namespaces `allowed`.
-    fn namespace_not_allowed(&self, index: usize, decision: &ListenerDecision, allowed: &str) -> (String, Finding) {
+    /// The summary and problem for when the listener at `index` allows only the namespaces `allowed`.
+    fn namespace_not_allowed(&self, index: usize, decision: &ListenerDecision, allowed: &str) -> (String, Problem) {
         let gateway = &self.target.key;
         let name = &decision.listener;
         let namespace = &self.route.key.namespace;
@@ -475,13 +484,14 @@ impl<'a> AttachmentContext<'a> {
 
         let summary = format!("listener {name} of {gateway} doesn't allow Routes from namespace {namespace}");
         let fixes = self.allow_namespace_fixes(index, &path);
-        let finding = catalogue::NAMESPACE_NOT_ALLOWED
-            .found(self.target_subject(), summary.clone())
+        let mut problem = catalogue::NAMESPACE_NOT_ALLOWED
+            .problem(self.target_subject(), summary.clone())
             .at(path)
             .fact("allowed", allowed)
             .fact("asked", format!("namespace {namespace}"))
             .fixes(self.other_listeners());
-        (summary, with_alternatives(finding, fixes))
+        problem.refers_to = Some(Referent::new("Namespace", &ObjectKey::cluster(namespace)));
+        (summary, with_alternatives(problem, fixes))
     }
 
     /// Fixes that open the listener at `index` to the Route's namespace. `path` is its `allowedRoutes.namespaces`.
@@ -501,8 +511,8 @@ impl<'a> AttachmentContext<'a> {
         vec![allow_these, allow_all.by_hand()]
     }
 
-    /// The summary and finding for when the listener at `index` allows only the Route kinds `allowed`.
-    fn kind_not_allowed(&self, index: usize, decision: &ListenerDecision, allowed: &[String]) -> (String, Finding) {
+    /// The summary and problem for when the listener at `index` allows only the Route kinds `allowed`.
+    fn kind_not_allowed(&self, index: usize, decision: &ListenerDecision, allowed: &[String]) -> (String, Problem) {
         let name = &decision.listener;
         if let Some(ListenerContext { listener, .. }) = self.listeners.get(index)
             && let ProtocolType::Other(protocol) = &listener.protocol
@@ -513,12 +523,12 @@ impl<'a> AttachmentContext<'a> {
         let kind = self.route.kind.kind();
         let summary = format!("listener {name} of {} doesn't allow the kind {kind}", self.target.key);
         let moves = self.other_listeners();
-        let finding = if moves.is_empty() {
+        let problem = if moves.is_empty() {
             self.listener_lacks_kind(index, summary.clone())
         } else {
             // Another listener accepts this kind, so the Route names the wrong one. Which one was meant is a guess.
             catalogue::KIND_NOT_ALLOWED
-                .found(self.subject.clone(), summary.clone())
+                .problem(self.subject.clone(), summary.clone())
                 .at(format!("{}.sectionName", self.path))
                 .fixes(moves.into_iter().map(Fix::by_hand))
         };
@@ -528,13 +538,13 @@ impl<'a> AttachmentContext<'a> {
         } else {
             list(allowed, "and")
         };
-        (summary, finding.fact("allowed", allowed).fact("asked", kind))
+        (summary, problem.fact("allowed", allowed).fact("asked", kind))
     }
 
-    /// The finding on the listener at `index`, which doesn't allow the Route's kind and has no replacement.
-    fn listener_lacks_kind(&self, index: usize, cause: String) -> Finding {
+    /// The problem on the listener at `index`, which doesn't allow the Route's kind and has no replacement.
+    fn listener_lacks_kind(&self, index: usize, cause: String) -> Problem {
         let owner = self.target_subject();
-        let finding = catalogue::KIND_NOT_ALLOWED.found(owner.clone(), cause);
+        let problem = catalogue::KIND_NOT_ALLOWED.problem(owner.clone(), cause);
         if let Some(ListenerContext { listener, .. }) = self.listeners.get(index)
             && let Some(allowed_routes) = &listener.allowed_routes
             && !allowed_routes.kinds.is_empty()
@@ -542,7 +552,7 @@ impl<'a> AttachmentContext<'a> {
         {
             let path = format!("spec.listeners[{index}].allowedRoutes.kinds");
             let add_kind = fix::append(&path, json!({"kind": self.route.kind.kind()}));
-            return finding.at(path).fix(Fix::patch(&owner, vec![add_kind]));
+            return problem.at(path).fix(Fix::patch(&owner, vec![add_kind]));
         }
 
         // Listing the kind there would only detach the listener's existing Routes.
@@ -555,22 +565,22 @@ impl<'a> AttachmentContext<'a> {
         if fixes.is_empty() {
             fixes.extend(self.new_listener());
         }
-        finding.at(format!("spec.listeners[{index}].protocol")).fixes(fixes)
+        problem.at(format!("spec.listeners[{index}].protocol")).fixes(fixes)
     }
 
-    /// The summary and finding for the listener `name` at `index`, whose `protocol` is unknown.
-    fn unknown_protocol(&self, index: usize, name: &str, protocol: &str, has_tls: bool) -> (String, Finding) {
+    /// The summary and problem for the listener `name` at `index`, whose `protocol` is unknown.
+    fn unknown_protocol(&self, index: usize, name: &str, protocol: &str, has_tls: bool) -> (String, Problem) {
         let summary = format!(
             "listener {name} of {} has the unknown protocol {protocol}",
             self.target.key
         );
         let path = format!("spec.listeners[{index}].protocol");
-        let finding = catalogue::LISTENER_INVALID
-            .found(self.target_subject(), summary.clone())
+        let problem = catalogue::LISTENER_INVALID
+            .problem(self.target_subject(), summary.clone())
             .fixes(self.protocol_fixes(&path, protocol, has_tls))
             .at(path)
             .fact("allowed", PROTOCOLS.join(", "));
-        (summary, finding)
+        (summary, problem)
     }
 
     /// The fixes for the unknown protocol `written` at `path`. `has_tls` means that the listener has TLS settings.
@@ -681,7 +691,7 @@ impl<'a> AttachmentContext<'a> {
             .filter(|decision| decision.outcome != ListenerOutcome::OtherSection)
             .collect();
         let reference = &self.parent.parent;
-        let (summary, finding) = match (&reference.section_name, reference.port) {
+        let (summary, problem) = match (&reference.section_name, reference.port) {
             (Some(section), _) if in_section.is_empty() => self.no_such_section(section),
             (_, Some(port)) => self.no_such_port(port, &in_section),
             (_, None) => self.no_listener_at_all(),
@@ -695,34 +705,34 @@ impl<'a> AttachmentContext<'a> {
                 .map(|decision| format!("{} ({})", decision.listener, decision.port));
             format!("listener {}", list(names, "and"))
         };
-        AttachmentRefusal::new(summary, finding.fact("seen", seen))
+        AttachmentRefusal::new(summary, problem.fact("seen", seen))
     }
 
-    /// The summary and finding for a `sectionName` that no listener has.
-    fn no_such_section(&self, section: &str) -> (String, Finding) {
+    /// The summary and problem for a `sectionName` that no listener has.
+    fn no_such_section(&self, section: &str) -> (String, Problem) {
         let summary = format!("{} has no listener {section}", self.target);
         let path = format!("{}.sectionName", self.path);
         let attach_to_all = Fix::remove(self.subject, &path)
             .with("to attach to every listener")
             .by_hand();
-        let finding = catalogue::NO_SUCH_SECTION
-            .found(self.subject.clone(), format!("{summary}, which the parentRef names"))
+        let problem = catalogue::NO_SUCH_SECTION
+            .problem(self.subject.clone(), format!("{summary}, which the parentRef names"))
             .at(path)
             .fixes(self.section_fixes(section))
             .fix(attach_to_all);
-        (summary, finding)
+        (summary, problem)
     }
 
-    /// The summary and finding for a `port` that none of the listeners `in_section` has.
-    fn no_such_port(&self, port: i32, in_section: &[&ListenerDecision]) -> (String, Finding) {
+    /// The summary and problem for a `port` that none of the listeners `in_section` has.
+    fn no_such_port(&self, port: i32, in_section: &[&ListenerDecision]) -> (String, Problem) {
         let gateway = &self.target.key;
         let summary = match &self.parent.parent.section_name {
             Some(section) => format!("listener {section} of {gateway} doesn't have port {port}"),
             None => format!("no listener of {gateway} has port {port}"),
         };
         let path = format!("{}.port", self.path);
-        let finding = catalogue::NO_SUCH_PORT
-            .found(
+        let problem = catalogue::NO_SUCH_PORT
+            .problem(
                 self.subject.clone(),
                 format!("{summary}, which the parentRef specifies"),
             )
@@ -733,28 +743,28 @@ impl<'a> AttachmentContext<'a> {
                     .by_hand(),
             )
             .at(path);
-        (summary, finding)
+        (summary, problem)
     }
 
-    /// The summary and finding for a parent without listeners.
-    fn no_listener_at_all(&self) -> (String, Finding) {
+    /// The summary and problem for a parent without listeners.
+    fn no_listener_at_all(&self) -> (String, Problem) {
         let summary = format!("{} has no listener", self.target);
-        let finding = catalogue::NO_SUCH_SECTION
-            .found(self.subject.clone(), format!("{summary} the Route could attach to"))
+        let problem = catalogue::NO_SUCH_SECTION
+            .problem(self.subject.clone(), format!("{summary} the Route could attach to"))
             .at(self.path.clone())
             .fixes(self.new_listener());
-        (summary, finding)
+        (summary, problem)
     }
 }
 
-/// Adds `fixes` to `finding`. If it has a fix that moves the Route, the user has to choose, so none can be applied.
-fn with_alternatives(mut finding: Finding, fixes: impl IntoIterator<Item = Fix>) -> Finding {
-    let has_choice = !finding.fix.is_empty();
-    finding.fix.extend(fixes);
+/// Adds `fixes` to `problem`. If it has a fix that moves the Route, the user has to choose, so none can be applied.
+fn with_alternatives(mut problem: Problem, fixes: impl IntoIterator<Item = Fix>) -> Problem {
+    let has_choice = !problem.fix.is_empty();
+    problem.fix.extend(fixes);
     if has_choice {
-        finding.fix = finding.fix.into_iter().map(Fix::by_hand).collect();
+        problem.fix = problem.fix.into_iter().map(Fix::by_hand).collect();
     }
-    finding
+    problem
 }
 
 /// Whether `other` has the TLS mode of `current`, its client certificate validation, and all its policies that can

@@ -14,8 +14,9 @@ use gateway_api::kubernetes::namespace::Namespace;
 use gateway_documents::similar::similar;
 use gateway_findings::catalogue::{self, FindingType};
 use gateway_findings::fix::{self, Fix, candidates, namespaces};
+use gateway_findings::problem::{Problem, Referent};
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteKind};
 use gateway_translate::engine::assembly::RouteId;
@@ -129,7 +130,7 @@ fn omitted_namespace_fix(subject: &ReportedObject, path: &str, parent_kind: &str
     )
 }
 
-/// The summary and finding for the `reference` at `path` of `subject`, which names the ListenerSet `set` that doesn't
+/// The summary and problem for the `reference` at `path` of `subject`, which names the ListenerSet `set` that doesn't
 /// exist.
 pub(super) fn no_such_listener_set(
     context: &ExplainContext<'_>,
@@ -137,9 +138,9 @@ pub(super) fn no_such_listener_set(
     path: &str,
     reference: &ParentReference,
     set: &ObjectKey,
-) -> (String, Finding) {
+) -> (String, Problem) {
     let summary = format!("there is no ListenerSet {set}");
-    let finding = catalogue::NO_SUCH_GATEWAY.found(subject.clone(), summary.clone());
+    let problem = catalogue::NO_SUCH_GATEWAY.problem(subject.clone(), summary.clone());
 
     let keys = context.outcome.resources.listener_sets().iter().map(|set| set.key());
     let mut known = context.visible(ObjectKind::ListenerSet.names().plural, keys);
@@ -156,7 +157,7 @@ pub(super) fn no_such_listener_set(
         let namespace_path = format!("{path}.namespace");
         let fix = Fix::set(subject, &namespace_path, &*only.namespace);
         let fix = fix.with(&format!("to attach it to ListenerSet {only}"));
-        return (summary, finding.at(namespace_path).fix(fix));
+        return (summary, problem.at(namespace_path).fix(fix));
     }
 
     let name_path = format!("{path}.name");
@@ -164,13 +165,13 @@ pub(super) fn no_such_listener_set(
     let corrections = candidates::for_misspelled(&set.name, neighbors.map(|other| &*other.name), |name| {
         Fix::set(subject, &name_path, name).did_you_mean(name)
     });
-    let mut finding = finding.at(name_path).fixes(corrections);
+    let mut problem = problem.at(name_path).fixes(corrections);
     if reference.namespace.is_none() && !may_list_all_gateways(context) {
-        finding = finding.fix(omitted_namespace_fix(subject, path, ListenerSet::KIND));
+        problem = problem.fix(omitted_namespace_fix(subject, path, ListenerSet::KIND));
     }
     (
         summary,
-        finding.fix(creation_fix(context, ObjectKind::ListenerSet, set)),
+        problem.fix(creation_fix(context, ObjectKind::ListenerSet, set)),
     )
 }
 
@@ -184,16 +185,16 @@ fn creation_fix(context: &ExplainContext<'_>, kind: ObjectKind, key: &ObjectKey)
     }
 }
 
-/// The finding, with suggestions, that the Gateway named by `reference` at `path` of `subject` doesn't exist.
+/// The problem, with suggestions, that the Gateway named by `reference` at `path` of `subject` doesn't exist.
 pub(super) fn no_such_gateway(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     path: &str,
     reference: &ParentReference,
     gateway: &ObjectKey,
-) -> (String, Finding) {
+) -> (String, Problem) {
     let summary = format!("there is no Gateway {gateway}");
-    let finding = catalogue::NO_SUCH_GATEWAY.found(subject.clone(), summary.clone());
+    let problem = catalogue::NO_SUCH_GATEWAY.problem(subject.clone(), summary.clone());
     let missing = MissingGateway {
         context,
         subject,
@@ -201,7 +202,7 @@ pub(super) fn no_such_gateway(
         reference,
         gateway,
     };
-    (summary, missing.with_hints(finding))
+    (summary, missing.with_hints(problem))
 }
 
 /// A parent reference to a Gateway that doesn't exist.
@@ -217,8 +218,8 @@ struct MissingGateway<'a> {
 }
 
 impl MissingGateway<'_> {
-    /// Adds to `finding` the field that is probably wrong, and suggestions.
-    fn with_hints(&self, finding: Finding) -> Finding {
+    /// Adds to `problem` the field that is probably wrong, and suggestions.
+    fn with_hints(&self, problem: Problem) -> Problem {
         let Self {
             context,
             subject,
@@ -228,7 +229,7 @@ impl MissingGateway<'_> {
         } = *self;
         if subject.kind != ListenerSet::KIND && context.outcome.resources.listener_sets().get(gateway).is_some() {
             let kind_path = format!("{path}.kind");
-            return finding
+            return problem
                 .fact("seen", format!("ListenerSet {gateway}"))
                 .fix(Fix::set(subject, &kind_path, ListenerSet::KIND).did_you_mean(ListenerSet::KIND))
                 .at(kind_path);
@@ -236,17 +237,17 @@ impl MissingGateway<'_> {
 
         let gateways = self.visible_gateways();
         match self.likely_gateways(&gateways).as_slice() {
-            [only] if only.name == gateway.name => self.with_namespace_hint(finding, only),
+            [only] if only.name == gateway.name => self.with_namespace_hint(problem, only),
             [only] if candidates::is_typo(&gateway.name, &only.name) => {
                 let name_path = format!("{path}.name");
-                finding
+                problem
                     .fix(Fix::set(subject, &name_path, &*only.name).did_you_mean(&only.name))
                     .at(name_path)
             }
             [first, ..] if first.name == gateway.name => {
-                self.with_guesses(finding.at(format!("{path}.namespace")), &gateways)
+                self.with_guesses(problem.at(format!("{path}.namespace")), &gateways)
             }
-            _ => self.with_guesses(finding.at(format!("{path}.name")), &gateways),
+            _ => self.with_guesses(problem.at(format!("{path}.name")), &gateways),
         }
     }
 
@@ -286,7 +287,7 @@ impl MissingGateway<'_> {
     }
 
     /// Suggests `namesake`, the only Gateway with this name, which is in another namespace.
-    fn with_namespace_hint(&self, finding: Finding, namesake: &ObjectKey) -> Finding {
+    fn with_namespace_hint(&self, problem: Problem, namesake: &ObjectKey) -> Problem {
         let has_namespace = self.reference.namespace.is_some();
         let mismatch = if has_namespace {
             "names another namespace"
@@ -300,14 +301,14 @@ impl MissingGateway<'_> {
         if has_namespace && !candidates::is_typo(&self.gateway.namespace, &namesake.namespace) {
             fix = fix.by_hand();
         }
-        finding
+        problem
             .at(path)
             .fact("seen", format!("Gateway {namesake}; the parentRef {mismatch}"))
             .fix(fix)
     }
 
     /// Suggests each of `gateways`, and creating the missing one.
-    fn with_guesses(&self, finding: Finding, gateways: &[ObjectKey]) -> Finding {
+    fn with_guesses(&self, problem: Problem, gateways: &[ObjectKey]) -> Problem {
         let seen = if gateways.is_empty() {
             self.context.no_object_message("Gateway")
         } else {
@@ -324,25 +325,25 @@ impl MissingGateway<'_> {
             let guess = Fix::patch(self.subject, changes).with(&format!("if you meant Gateway {key}"));
             guesses.push(guess.by_hand());
         }
-        let mut finding = finding.fact("seen", seen).fixes(candidates::one_of(guesses));
+        let mut problem = problem.fact("seen", seen).fixes(candidates::one_of(guesses));
         if self.reference.namespace.is_none() && !may_list_all_gateways(self.context) {
-            finding = finding.fix(omitted_namespace_fix(self.subject, self.path, Gateway::KIND));
+            problem = problem.fix(omitted_namespace_fix(self.subject, self.path, Gateway::KIND));
         }
-        finding.fix(creation_fix(self.context, ObjectKind::Gateway, self.gateway))
+        problem.fix(creation_fix(self.context, ObjectKind::Gateway, self.gateway))
     }
 }
 
 /// Why the ListenerSet `key` isn't attached to a Gateway; `None` if it is.
-pub(crate) fn unattached_set(context: &ExplainContext<'_>, key: &ObjectKey) -> Option<(String, Finding)> {
+pub(crate) fn unattached_set(context: &ExplainContext<'_>, key: &ObjectKey) -> Option<(String, Problem)> {
     let set = context.outcome.resources.listener_sets().get(key)?;
     let subject = context.subject(ListenerSet::KIND, key);
     let Some(gateway) = set.gateway() else {
         let summary = format!("the parent kind of ListenerSet {key} isn't supported");
-        let finding = catalogue::PARENT_KIND_NOT_SERVED
-            .found(subject, summary.clone())
+        let problem = catalogue::PARENT_KIND_NOT_SERVED
+            .problem(subject, summary.clone())
             .at("spec.parentRef.kind")
             .fix("refer to a Gateway in `spec.parentRef`");
-        return Some((summary, finding));
+        return Some((summary, problem));
     };
     let Some(gateway_context) = context.outcome.translation.gateway(&gateway) else {
         return Some(match context.outcome.resources.gateways().get(&gateway) {
@@ -361,12 +362,12 @@ pub(crate) fn unattached_set(context: &ExplainContext<'_>, key: &ObjectKey) -> O
     Some(set_not_allowed(context, gateway_context, key))
 }
 
-/// The summary and finding for a Gateway whose `allowedListeners` don't include the namespace of the ListenerSet `set`.
+/// The summary and problem for a Gateway whose `allowedListeners` don't include the namespace of the ListenerSet `set`.
 fn set_not_allowed(
     context: &ExplainContext<'_>,
     gateway_context: &GatewayContext,
     set: &ObjectKey,
-) -> (String, Finding) {
+) -> (String, Problem) {
     const PATH: &str = "spec.allowedListeners.namespaces";
     let gateway = gateway_context.gateway.key();
     let subject = context.subject(Gateway::KIND, &gateway);
@@ -390,12 +391,16 @@ fn set_not_allowed(
         "Gateway {gateway} doesn't allow ListenerSets from namespace {}",
         set.namespace
     );
-    let finding = catalogue::NAMESPACE_NOT_ALLOWED
-        .found(subject, summary.clone())
+    let problem = catalogue::NAMESPACE_NOT_ALLOWED
+        .problem(subject, summary.clone())
         .at(PATH)
         .fact("asked", format!("namespace {}, of ListenerSet {set}", set.namespace))
         .fixes(fixes);
-    (summary, finding)
+    let problem = Problem {
+        refers_to: Some(Referent::new("Namespace", &ObjectKey::cluster(&set.namespace))),
+        ..problem
+    };
+    (summary, problem)
 }
 
 /// The fixes that make `selector`, at `path`.selector of `owner`, select the `namespace` of `what`, such as a Route.
@@ -441,7 +446,7 @@ pub(super) fn allow_only(context: &ExplainContext<'_>, names: &[&str], set: impl
 }
 
 /// Why a Gateway's class isn't served: it belongs to another controller, doesn't exist, or is ours but not accepted.
-pub(crate) fn foreign_class(context: &ExplainContext<'_>, gateway: &ObjectKey, class: &str) -> (String, Finding) {
+pub(crate) fn foreign_class(context: &ExplainContext<'_>, gateway: &ObjectKey, class: &str) -> (String, Problem) {
     let served = served_classes(context, class);
     let Some(object) = context
         .outcome
@@ -462,14 +467,14 @@ pub(crate) fn foreign_class(context: &ExplainContext<'_>, gateway: &ObjectKey, c
         let summary = format!("GatewayClass {class} of Gateway {gateway} has a different controllerName");
         return (summary, misspelled_controller(context, class, controller));
     }
-    let finding = if served.is_empty() {
+    let problem = if served.is_empty() {
         controller_without_class(context, class, controller)
     } else {
         class_of_another_controller(context, gateway, class, controller, &served)
     };
     (
         format!("Gateway {gateway} belongs to another controller: {controller}"),
-        finding,
+        problem,
     )
 }
 
@@ -485,8 +490,8 @@ fn served_classes<'c>(context: &ExplainContext<'c>, wanted: &str) -> Vec<&'c str
     classes
 }
 
-/// The finding on a Gateway whose `class` doesn't exist. `served` are this controller's classes.
-fn no_such_class(context: &ExplainContext<'_>, gateway: &ObjectKey, class: &str, served: &[&str]) -> Finding {
+/// The problem on a Gateway whose `class` doesn't exist. `served` are this controller's classes.
+fn no_such_class(context: &ExplainContext<'_>, gateway: &ObjectKey, class: &str, served: &[&str]) -> Problem {
     let subject = context.subject("Gateway", gateway);
     let use_class = |name: &str| Fix::set(&subject, CLASS_NAME, name);
     let mut fixes =
@@ -507,7 +512,7 @@ fn no_such_class(context: &ExplainContext<'_>, gateway: &ObjectKey, class: &str,
 
     let cause = format!("Gateway {gateway} refers to GatewayClass {class}, which doesn't exist");
     catalogue::NO_SUCH_CLASS
-        .found(subject, cause)
+        .problem(subject, cause)
         .at(CLASS_NAME)
         .fixes(fixes)
 }
@@ -518,8 +523,8 @@ fn set_controller_name(context: &ExplainContext<'_>, class: &ReportedObject) -> 
         .with("by recreating the GatewayClass if it is in a cluster (the field is immutable)")
 }
 
-/// The finding on a GatewayClass whose `controller` is almost the name of this one.
-fn misspelled_controller(context: &ExplainContext<'_>, class: &str, controller: &str) -> Finding {
+/// The problem on a GatewayClass whose `controller` is almost the name of this one.
+fn misspelled_controller(context: &ExplainContext<'_>, class: &str, controller: &str) -> Problem {
     let this_controller = &context.outcome.config.controller_name;
     let subject = context.subject("GatewayClass", &ObjectKey::new("", class));
     let mut fix = set_controller_name(context, &subject);
@@ -529,21 +534,21 @@ fn misspelled_controller(context: &ExplainContext<'_>, class: &str, controller: 
     }
     let cause = format!("its controllerName {controller} looks like a misspelling of {this_controller}");
     catalogue::FOREIGN_CLASS
-        .found(subject, cause)
+        .problem(subject, cause)
         .at(CONTROLLER_NAME)
         .fix(fix)
 }
 
-/// The finding on another controller's GatewayClass while this controller has none: either the class was meant for it,
+/// The problem on another controller's GatewayClass while this controller has none: either the class was meant for it,
 /// or the configuration has the wrong controller name.
-fn controller_without_class(context: &ExplainContext<'_>, class: &str, controller: &str) -> Finding {
+fn controller_without_class(context: &ExplainContext<'_>, class: &str, controller: &str) -> Problem {
     let this_controller = &context.outcome.config.controller_name;
     let subject = context.subject("GatewayClass", &ObjectKey::cluster(class));
     let change_class = set_controller_name(context, &subject).by_hand();
     let cause =
         format!("its controllerName is {controller}, but this controller is {this_controller} and has no GatewayClass");
     catalogue::FOREIGN_CLASS
-        .found(subject, cause)
+        .problem(subject, cause)
         .at(CONTROLLER_NAME)
         .fix(change_class)
         .fix(format!(
@@ -551,14 +556,14 @@ fn controller_without_class(context: &ExplainContext<'_>, class: &str, controlle
         ))
 }
 
-/// The finding on a Gateway whose `class` belongs to another `controller`. `served` are this controller's classes.
+/// The problem on a Gateway whose `class` belongs to another `controller`. `served` are this controller's classes.
 fn class_of_another_controller(
     context: &ExplainContext<'_>,
     gateway: &ObjectKey,
     class: &str,
     controller: &str,
     served: &[&str],
-) -> Finding {
+) -> Problem {
     let subject = context.subject("Gateway", gateway);
     let mut fixes = Vec::new();
     for name in served {
@@ -569,7 +574,7 @@ fn class_of_another_controller(
         "GatewayClass {class} belongs to the controller {controller}, so this controller ignores Gateway {gateway}"
     );
     catalogue::FOREIGN_CLASS
-        .found(subject, cause)
+        .problem(subject, cause)
         .at(CLASS_NAME)
         .fixes(candidates::one_of(fixes))
         .fix(format!(
@@ -597,13 +602,13 @@ fn is_misspelling(controller: &str, this_controller: &str) -> bool {
     !controller.contains(this_controller) && !similar(controller, [this_controller]).is_empty()
 }
 
-/// The finding on the EnvoyProxy `proxy`, which can't be used because of `fault`.
+/// The problem on the EnvoyProxy `proxy`, which can't be used because of `fault`.
 fn invalid_envoy_proxy(
     context: &ExplainContext<'_>,
     definition: FindingType,
     proxy: &ObjectKey,
     fault: &Diagnostic,
-) -> Finding {
+) -> Problem {
     let subject = context.subject("EnvoyProxy", proxy);
     let path = fault.path.to_string();
     let fix = match single_address_range(context, proxy, &path) {
@@ -611,7 +616,7 @@ fn invalid_envoy_proxy(
         None => remove_envoy_proxy_field(&subject, &path),
     };
     definition
-        .found(subject, format!("EnvoyProxy {proxy} can't be used: {fault}"))
+        .problem(subject, format!("EnvoyProxy {proxy} can't be used: {fault}"))
         .fix(format!("correct `{path}` of EnvoyProxy {proxy}"))
         .fix(fix)
         .at(path)
@@ -658,8 +663,8 @@ fn similar_envoy_proxies(subject: &ReportedObject, path: &str, wanted: &str, key
     candidates::one_of(fixes)
 }
 
-/// The finding on a class of ours that isn't accepted.
-pub(crate) fn refused_class(context: &ExplainContext<'_>, class: &str) -> Finding {
+/// The problem on a class of ours that isn't accepted.
+pub(crate) fn refused_class(context: &ExplainContext<'_>, class: &str) -> Problem {
     const PATH: &str = "spec.parametersRef";
     let decision = context.outcome.translation.classes.get(class);
     if let Some(decision) = decision
@@ -672,15 +677,15 @@ pub(crate) fn refused_class(context: &ExplainContext<'_>, class: &str) -> Findin
     let subject = context.subject("GatewayClass", &ObjectKey::new("", class));
     let cause = match decision.and_then(ClassDecision::refusal) {
         Some(fault) if fault.path.to_string() != PATH => {
-            let finding = catalogue::CLASS_NOT_ACCEPTED.found(subject, fault.message);
-            return finding
+            let problem = catalogue::CLASS_NOT_ACCEPTED.problem(subject, fault.message);
+            return problem
                 .at(fault.path.to_string())
                 .fix("correct or remove the annotation");
         }
         Some(fault) => fault.message,
         None => "it isn't accepted".to_owned(),
     };
-    let finding = catalogue::CLASS_NOT_ACCEPTED.found(subject.clone(), cause).at(PATH);
+    let problem = catalogue::CLASS_NOT_ACCEPTED.problem(subject.clone(), cause).at(PATH);
 
     // The EnvoyProxy may exist but be referenced with the wrong group or kind.
     if let Some(decision) = decision
@@ -695,10 +700,10 @@ pub(crate) fn refused_class(context: &ExplainContext<'_>, class: &str) -> Findin
         let proxies = context.visible("envoyproxies", keys);
         let corrections = similar_envoy_proxies(&subject, PATH, &reference.name, &proxies);
         if !corrections.is_empty() {
-            return finding.fixes(corrections);
+            return problem.fixes(corrections);
         }
     }
-    finding
+    problem
         .fix("correct the EnvoyProxy that `spec.parametersRef` refers to")
         .fix(
             Fix::remove(&subject, PATH)
@@ -707,8 +712,8 @@ pub(crate) fn refused_class(context: &ExplainContext<'_>, class: &str) -> Findin
         )
 }
 
-/// The finding on a Gateway of ours that can't be used.
-pub(crate) fn failed_gateway(context: &ExplainContext<'_>, gateway: &ObjectKey) -> Finding {
+/// The problem on a Gateway of ours that can't be used.
+pub(crate) fn failed_gateway(context: &ExplainContext<'_>, gateway: &ObjectKey) -> Problem {
     let Some(gateway_context) = context.outcome.translation.gateway(gateway) else {
         return unusable_gateway(context, gateway, UNKNOWN_FAULT);
     };
@@ -734,7 +739,7 @@ pub(crate) fn failed_gateway(context: &ExplainContext<'_>, gateway: &ObjectKey) 
     let subject = context.subject("Gateway", gateway);
     let fixes = gateway_field_fixes(context, &gateway_context.gateway, &subject, &path);
     catalogue::GATEWAY_NOT_USABLE
-        .found(subject, fault.message.clone())
+        .problem(subject, fault.message.clone())
         .fix(format!("correct `{path}` of Gateway {gateway}"))
         .fixes(fixes)
         .at(path)
@@ -743,10 +748,10 @@ pub(crate) fn failed_gateway(context: &ExplainContext<'_>, gateway: &ObjectKey) 
 /// The cause for a Gateway that can't be used, if its fault isn't known.
 const UNKNOWN_FAULT: &str = "it can't be used; see its status conditions";
 
-/// The finding on a Gateway that can't be used, if no field is to blame.
-fn unusable_gateway(context: &ExplainContext<'_>, gateway: &ObjectKey, cause: &str) -> Finding {
+/// The problem on a Gateway that can't be used, if no field is to blame.
+fn unusable_gateway(context: &ExplainContext<'_>, gateway: &ObjectKey, cause: &str) -> Problem {
     catalogue::GATEWAY_NOT_USABLE
-        .found(context.subject("Gateway", gateway), cause)
+        .problem(context.subject("Gateway", gateway), cause)
         .fix("correct the Gateway, or the EnvoyProxy it refers to")
 }
 

@@ -1,19 +1,19 @@
-//! The findings of a Gateway, listener or Route that is served without an EnvoyPatchPolicy that was meant for it.
+//! The problems of a Gateway, listener or Route that is served without an EnvoyPatchPolicy that was meant for it.
 
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::raw_object::RawId;
 use gateway_findings::catalogue::PATCH_NOT_APPLIED;
-use gateway_findings::report::{Finding, Layer};
+use gateway_findings::problem::{LayerResult, Problem};
 use gateway_translate::policies::unapplied_patches::{PatchScope, patch_decisions, patch_fault};
 
 use crate::facts::ExplainContext;
 
-/// Adds a finding to the `snapshot` layer for each unapplied policy of the fleet `ir_key` whose scope `is_relevant`.
+/// Adds a problem to the `snapshot` layer for each unapplied policy of the fleet `ir_key` whose scope `is_relevant`.
 pub(crate) fn add_unapplied(
     context: &ExplainContext<'_>,
     ir_key: &str,
-    snapshot: &mut Layer,
+    snapshot: &mut LayerResult,
     is_relevant: impl Fn(&PatchScope) -> bool,
 ) {
     let outcome = context.outcome;
@@ -23,28 +23,28 @@ pub(crate) fn add_unapplied(
     let results = outcome.snapshots.get(ir_key).map(|snapshot| &*snapshot.patched);
     for decision in patch_decisions(fleet) {
         let fault = patch_fault(decision, results.unwrap_or_default());
-        if let Some(finding) = finding(context, &decision.policy, fault)
+        if let Some(problem) = problem(context, &decision.policy, fault)
             && let Some(policy) = outcome.resources.raw_objects().with_id(&decision.policy)
             && is_relevant(&PatchScope::of(policy, fleet))
-            && !snapshot.findings.contains(&finding)
+            && !snapshot.problems.contains(&problem)
         {
-            snapshot.findings.push(finding);
+            snapshot.problems.push(problem);
         }
     }
 }
 
-/// The finding for `policy`, unless it is applied. It omits the `fault`, which may quote a policy that the caller may
+/// The problem for `policy`, unless it is applied. It omits the `fault`, which may quote a policy that the caller may
 /// not read.
-fn finding(context: &ExplainContext<'_>, policy: &RawId, fault: Option<&Diagnostic>) -> Option<Finding> {
+fn problem(context: &ExplainContext<'_>, policy: &RawId, fault: Option<&Diagnostic>) -> Option<Problem> {
     if !is_unapplied(context, policy, fault.is_some()) {
         return None;
     }
     let object = context.subject(policy.kind.names().kind, &policy.key);
     let cause = format!("{object} is not applied, so traffic is served without its patches");
-    let finding = PATCH_NOT_APPLIED.found(object, cause).fix(PATCH_NOT_APPLIED.fix);
+    let problem = PATCH_NOT_APPLIED.problem(object, cause).fix(PATCH_NOT_APPLIED.fix);
     match fault {
-        Some(fault) if !fault.path.is_root() => Some(finding.at(fault.path.to_string())),
-        _ => Some(finding),
+        Some(fault) if !fault.path.is_root() => Some(problem.at(fault.path.to_string())),
+        _ => Some(problem),
     }
 }
 

@@ -1,11 +1,12 @@
-//! Findings for proxies that hang or keep restarting.
+//! Problems for proxies that hang or keep restarting.
 
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::live::InfraFacts;
 use gateway_evidence::processes::{HangEvidence, ProcessLocation, ProxyProcess, RestartSeries};
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::shell::ShellCommand;
 use gateway_findings::words::age;
 
@@ -33,18 +34,18 @@ pub(crate) fn describe_restarts(series: &RestartSeries) -> String {
     )
 }
 
-/// The finding for the first proxy that hangs. It is an error unless a Service sends clients to others that are ready.
-pub(super) fn hang(infra: &InfraFacts, subject: &ReportedObject) -> Option<Finding> {
+/// The problem for the first proxy that hangs. It is an error unless a Service sends clients to others that are ready.
+pub(super) fn hang(infra: &InfraFacts, subject: &ReportedObject) -> Option<Problem> {
     let (process, evidence) = infra
         .processes
         .iter()
         .find_map(|process| Some((process, process.hang?)))?;
     let cause = format!("proxy {} {}", process.name, describe_hang(evidence));
-    let mut finding = catalogue::PROXY_HANGS.found(subject.clone(), cause);
+    let mut problem = catalogue::PROXY_HANGS.problem(subject.clone(), cause);
 
     let hanging = infra.processes.iter().filter(|other| other.hang.is_some()).count();
     if infra.behind_service && infra.ready > 0 && hanging < infra.wanted {
-        finding.severity = Severity::Warning;
+        problem.severity = Severity::Warning;
     }
 
     Some(match &process.location {
@@ -52,17 +53,17 @@ pub(super) fn hang(infra: &InfraFacts, subject: &ReportedObject) -> Option<Findi
             let delete = ShellCommand::new("kubectl delete pod")
                 .argument(&process.name)
                 .namespace(namespace);
-            finding.fix(format!("restart the proxy: `{delete}`"))
+            problem.fix(format!("restart the proxy: `{delete}`"))
         }
         ProcessLocation::Host { pid: Some(pid), log: _ } => {
-            finding.fix(format!("restart the proxy: after `kill -KILL {pid}`, a new one starts"))
+            problem.fix(format!("restart the proxy: after `kill -KILL {pid}`, a new one starts"))
         }
-        ProcessLocation::Host { pid: None, log: _ } => finding.fix(catalogue::PROXY_HANGS.fix),
+        ProcessLocation::Host { pid: None, log: _ } => problem.fix(catalogue::PROXY_HANGS.fix),
     })
 }
 
-/// The finding for the proxy that has restarted most often. Others that keep restarting are among its facts.
-pub(super) fn restarts(infra: &InfraFacts, subject: &ReportedObject) -> Option<Finding> {
+/// The problem for the proxy that has restarted most often. Others that keep restarting are among its facts.
+pub(super) fn restarts(infra: &InfraFacts, subject: &ReportedObject) -> Option<Problem> {
     let mut restarting: Vec<(&ProxyProcess, &RestartSeries)> = Vec::new();
     for process in &infra.processes {
         restarting.extend(process.restarts.as_ref().map(|series| (process, series)));
@@ -71,12 +72,12 @@ pub(super) fn restarts(infra: &InfraFacts, subject: &ReportedObject) -> Option<F
     let ((process, series), others) = restarting.split_first()?;
 
     let cause = format!("proxy {} {}", process.name, describe_restarts(series));
-    let mut finding = catalogue::PROXY_RESTARTS.found(subject.clone(), cause);
-    finding.since = series
+    let mut problem = catalogue::PROXY_RESTARTS.problem(subject.clone(), cause);
+    problem.since = series
         .since
         .and_then(|since| Timestamp::from_unix_milliseconds(since.cast_signed()));
     if !others.is_empty() {
-        finding = finding.fact("proxies", format!("{} more restart too", others.len()));
+        problem = problem.fact("proxies", format!("{} more restart too", others.len()));
     }
 
     Some(match &process.location {
@@ -85,11 +86,11 @@ pub(super) fn restarts(infra: &InfraFacts, subject: &ReportedObject) -> Option<F
                 .argument(&process.name)
                 .namespace(namespace)
                 .words("-c envoy --previous");
-            finding
+            problem
                 .fix(catalogue::PROXY_RESTARTS.fix)
                 .fix(Fix::command(logs.to_string()))
         }
-        ProcessLocation::Host { pid: _, log } => finding.fix(format!(
+        ProcessLocation::Host { pid: _, log } => problem.fix(format!(
             "read the lines before each exit in {log}; signal 9 often means that the host is out of memory"
         )),
     })
@@ -130,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn finding_for_restarts_has_their_number_and_the_reason() {
+    fn problem_for_restarts_has_their_number_and_the_reason() {
         let last = ProxyExit {
             at: 50_000,
             reason: "OOMKilled".to_owned(),
@@ -139,9 +140,9 @@ mod tests {
             processes: vec![pod(None, RestartSeries::of_container(4, 0, &last, 62_000))],
             ..InfraFacts::default()
         };
-        let finding = restarts(&infra, &checkout_route()).unwrap();
+        let problem = restarts(&infra, &checkout_route()).unwrap();
         assert_eq!(
-            finding.cause,
+            problem.cause,
             "proxy edge-1 has restarted 4 times, last 12 s ago (OOMKilled)"
         );
         assert_eq!(hang(&infra, &checkout_route()), None);

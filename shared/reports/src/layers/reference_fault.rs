@@ -9,14 +9,16 @@ use gateway_api::http_route_filter::HttpRouteFilterResource;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_findings::catalogue::{self, FindingType};
 use gateway_findings::fix::{self, Fix, candidates};
-use gateway_findings::report::{Finding, REFERS_TO};
+use gateway_findings::problem::{Problem, Referent};
+use gateway_findings::report::REFERS_TO;
 use gateway_findings::shell::ShellCommand;
+use gateway_resources::reference_finder::Reference;
 use gateway_translate::decision::{FaultCondition, ParentDecision, RouteFault, RouteFragment};
 use gateway_translate::routes::reason::REF_NOT_PERMITTED;
 use serde_json::{Value, json};
 
 use super::remedy::{self, GrantSide, create_grant};
-use crate::facts::{ExplainContext, manifest_of, reference_at, value_at};
+use crate::facts::{ExplainContext, manifest_of, value_at};
 
 /// What a fault refers to.
 struct FaultyReference {
@@ -33,12 +35,12 @@ pub(super) fn not_permitted(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     parent: &ParentDecision,
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     // Lazy, because most routes have no fault and serializing a route costs more than everything else here.
     let manifest = LazyCell::new(|| context.route_manifest(route.kind, &route.key));
     let namespace = &route.key.namespace;
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for fault in parent.faults.iter().filter(|fault| is_not_permitted(fault)) {
         let Some(FaultyReference {
             group,
@@ -58,14 +60,18 @@ pub(super) fn not_permitted(
             group: &group,
             kind: &kind,
         };
-        let finding = fault_finding(context, route, fault, catalogue::REFERENCE_NOT_PERMITTED)
+        let problem = Problem {
+            refers_to: Some(Referent::new(&kind, &key)),
+            ..fault_problem(context, route, fault, catalogue::REFERENCE_NOT_PERMITTED)
+        };
+        let problem = problem
             .fact(REFERS_TO, format!("{kind} {key}, from namespace {namespace}"))
             .fix(create_grant(from, namespace, to, &key));
-        if !findings.contains(&finding) {
-            findings.push(finding);
+        if !problems.contains(&problem) {
+            problems.push(problem);
         }
     }
-    findings
+    problems
 }
 
 fn is_not_permitted(fault: &RouteFault) -> bool {
@@ -85,35 +91,34 @@ pub(super) fn first_not_permitted(
 }
 
 /// Every other fault of the Route's rules under `parent` (layer 2).
-pub(crate) fn others(context: &ExplainContext<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
+pub(crate) fn others(context: &ExplainContext<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Problem> {
     // Lazy, as in `not_permitted`.
     let manifest = LazyCell::new(|| context.route_manifest(route.kind, &route.key));
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for fault in parent.faults.iter().filter(|fault| !is_not_permitted(fault)) {
         let reference = faulty_reference(&manifest, route, fault);
-        let finding = finding_with_fixes(context, route, fault, reference.as_ref());
-        if !findings.contains(&finding) {
-            findings.push(finding);
+        let problem = problem_with_fixes(context, route, fault, reference.as_ref());
+        if !problems.contains(&problem) {
+            problems.push(problem);
         }
     }
-    findings
+    problems
 }
 
-/// The finding for `fault`, with the `reference` that it is about and the most specific fixes.
-fn finding_with_fixes(
+/// The problem for `fault`, with the `reference` that it is about and the most specific fixes.
+fn problem_with_fixes(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     fault: &RouteFault,
     reference: Option<&FaultyReference>,
-) -> Finding {
-    let definition = finding_type(fault);
-    let mut finding = fault_finding(context, route, fault, definition);
+) -> Problem {
+    let definition = problem_type(fault);
+    let mut problem = fault_problem(context, route, fault, definition);
     if let Some(FaultyReference { kind, key, port, .. }) = reference {
-        let target = match port {
-            Some(port) => format!("{kind} {key}, port {port}"),
-            None => format!("{kind} {key}"),
-        };
-        finding = finding.fact(REFERS_TO, target);
+        problem = problem.referring_to(Referent {
+            port: *port,
+            ..Referent::new(kind, key)
+        });
     }
 
     let mut fixes = match (&fault.diagnostic.origin, reference) {
@@ -125,16 +130,16 @@ fn finding_with_fixes(
         let subject = context.subject(route.kind.kind(), &route.key);
         fixes = remedy::fixes(context, &subject, &fault.diagnostic);
     }
-    finding.fixes(fixes)
+    problem.fixes(fixes)
 }
 
-/// The finding for `fault`, without fixes.
-fn fault_finding(
+/// The problem for `fault`, without fixes.
+fn fault_problem(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     fault: &RouteFault,
     definition: FindingType,
-) -> Finding {
+) -> Problem {
     let Diagnostic {
         path,
         reason: _,
@@ -146,16 +151,19 @@ fn fault_finding(
         Some(Origin { kind, key, path }) => (context.subject(kind, key), path),
         None => (context.subject(route.kind.kind(), &route.key), path),
     };
-    let finding = definition.found(subject, message.clone());
+    let mut problem = definition
+        .problem(subject, message.clone())
+        .for_fault(&fault.diagnostic);
+    problem.breaks.push(fault.diagnostic.path.to_string());
     if path.is_root() {
-        finding
+        problem
     } else {
-        finding.at(path.to_string())
+        problem.at(path.to_string())
     }
 }
 
 /// The catalogue entry for a fault.
-fn finding_type(fault: &RouteFault) -> FindingType {
+fn problem_type(fault: &RouteFault) -> FindingType {
     let path = fault.diagnostic.path.to_string();
     let is_at_filter = path.contains(".filters[") && !path.contains(".backendRef");
     let is_in_filters_target = is_at_filter && fault.diagnostic.origin.as_deref().is_some_and(is_behind_reference);
@@ -386,16 +394,12 @@ fn faulty_reference(manifest: &Value, route: &RouteFragment, fault: &RouteFault)
 
 /// The reference at `path` in a Route's manifest, if there is one.
 fn reference(manifest: &Value, path: &str, namespace: &str) -> Option<FaultyReference> {
-    let (path, found) = reference_at(manifest, path)?;
-    let string = |field: &str| found.get(field).and_then(Value::as_str);
+    let found = Reference::around(manifest, path)?;
     Some(FaultyReference {
-        group: string("group").unwrap_or_default().to_owned(),
-        kind: string("kind").unwrap_or("Service").to_owned(),
-        key: ObjectKey::new(
-            string("namespace").unwrap_or(namespace),
-            string("name").unwrap_or_default(),
-        ),
-        port: found.get("port").and_then(Value::as_i64),
-        path: path.to_owned(),
+        group: found.group().to_owned(),
+        kind: found.kind.to_owned(),
+        key: found.key(namespace),
+        port: found.port(),
+        path: found.path,
     })
 }

@@ -11,9 +11,10 @@ use gateway_findings::fix::{self, Fix, candidates};
 use gateway_findings::report::ReportedObject;
 use gateway_resources::externals::FetchResult;
 use gateway_resources::fetch_requests::image_url;
+use gateway_resources::reference_finder::Reference;
 use serde_json::{Value, json};
 
-use crate::facts::{ExplainContext, reference_at, value_at};
+use crate::facts::{ExplainContext, value_at};
 
 /// The fixes for `fault` of `subject`; never empty.
 pub(crate) fn fixes(context: &ExplainContext<'_>, subject: &ReportedObject, fault: &Diagnostic) -> Vec<Fix> {
@@ -134,20 +135,12 @@ impl<'a> FaultSite<'a> {
 
     /// The object reference that contains the faulty field.
     fn reference(&self) -> Option<FieldReference<'_>> {
-        let (path, reference) = reference_at(&self.manifest, &self.path)?;
-        let default_kind = if path.contains("backendRef") {
-            "Service"
-        } else if path.contains("localJWKS") {
-            "ConfigMap"
-        } else {
-            "Secret"
-        };
-        let namespace = non_empty_string(reference, "namespace").unwrap_or(&self.subject.namespace);
+        let found = Reference::around(&self.manifest, &self.path).filter(|found| found.value.is_object())?;
         Some(FieldReference {
-            path,
-            group: non_empty_string(reference, "group").unwrap_or_default(),
-            kind: non_empty_string(reference, "kind").unwrap_or(default_kind),
-            key: ObjectKey::new(namespace, non_empty_string(reference, "name")?),
+            path: self.path.get(..found.path.len())?,
+            group: found.group(),
+            kind: found.kind,
+            key: found.key(&self.subject.namespace),
         })
     }
 

@@ -4,10 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::problem::{Lookup, Problem, Referent};
+use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::list;
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::listener::tcp::TcpRoute;
@@ -21,7 +23,7 @@ use gateway_translate::engine::overlaps::overlap_key;
 use gateway_translate::routes::rules::rule_of;
 
 use crate::facts::ExplainContext;
-use crate::facts::sources::{ApproximateRoute, weaken};
+use crate::facts::sources::ApproximateRoute;
 
 /// The rule or Route that takes precedence for a match.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,12 +58,12 @@ impl ShadowedMatches {
     }
 }
 
-/// A finding for each winner; an error if the Route is completely shadowed.
-pub(crate) fn findings(
+/// A problem for each winner; an error if the Route is completely shadowed.
+pub(crate) fn problems(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     parents: &[&ParentDecision],
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     let matches = shadowed_matches(context, route, parents);
     let severity = if matches.shadowed == matches.total {
         Severity::Error
@@ -69,23 +71,24 @@ pub(crate) fn findings(
         Severity::Warning
     };
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for (winner, shadowed) in &matches.by_winner {
         let subject = context.subject(route.kind.kind(), &route.key);
-        let mut finding = Finding {
+        let mut problem = Problem {
             severity,
-            ..shadowed_finding(subject, route.kind.is_http(), winner, shadowed)
+            ..shadowed_problem(subject, route.kind.is_http(), winner, shadowed)
         };
-        if let Winner::Route(kind, key) = winner
-            && let Some(other) = approximation(context, kind, key)
-        {
-            weaken(&mut finding, &other.reason);
+        if let Winner::Route(kind, key) = winner {
+            problem.refers_to = Some(Referent::new(kind, key));
+            problem
+                .lookups
+                .extend(ObjectKind::named(kind).map(|kind| Lookup::Matches(kind, key.clone())));
         }
         if has_known_matches(context, route.kind.kind(), &route.key) {
-            findings.push(finding);
+            problems.push(problem);
         }
     }
-    findings
+    problems
 }
 
 fn approximation<'c>(context: &'c ExplainContext<'_>, kind: &str, key: &ObjectKey) -> Option<&'c ApproximateRoute> {
@@ -125,22 +128,22 @@ fn shadowed_matches(
     matches
 }
 
-/// The finding for the rules or server names of the Route `subject` that are `shadowed` by one `winner`.
-fn shadowed_finding(subject: ReportedObject, is_http: bool, winner: &Winner, shadowed: &BTreeSet<String>) -> Finding {
+/// The problem for the rules or server names of the Route `subject` that are `shadowed` by one `winner`.
+fn shadowed_problem(subject: ReportedObject, is_http: bool, winner: &Winner, shadowed: &BTreeSet<String>) -> Problem {
     let first = shadowed.first().cloned().unwrap_or_default();
     let shadowed = list(shadowed, "and");
     match winner {
         Winner::Rule(rule) => {
             let cause = format!("spec.rules[{rule}] has the same match, and takes precedence over {shadowed}");
             let fix = Fix::remove(&subject, &first).with("if it isn't needed");
-            catalogue::SHADOWED.found(subject, cause).at(first).fix(fix)
+            catalogue::SHADOWED.problem(subject, cause).at(first).fix(fix)
         }
         Winner::Route(kind, key) if is_http => {
             let other = format!("{kind} {key}");
             let cause =
                 format!("{other} has the same match and takes precedence: it gets every request for {shadowed}");
             catalogue::SHADOWED
-                .found(subject, cause)
+                .problem(subject, cause)
                 .at(first)
                 .fix(catalogue::SHADOWED.fix)
         }
@@ -148,7 +151,10 @@ fn shadowed_finding(subject: ReportedObject, is_http: bool, winner: &Winner, sha
             let other = format!("{kind} {key}");
             let cause = format!("{other} already uses {shadowed}, which can serve only one Route");
             let fix = format!("give {subject} its own listener, or remove {other}");
-            catalogue::SHADOWED.found(subject, cause).at("spec.parentRefs").fix(fix)
+            catalogue::SHADOWED
+                .problem(subject, cause)
+                .at("spec.parentRefs")
+                .fix(fix)
         }
     }
 }

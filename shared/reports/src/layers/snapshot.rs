@@ -2,7 +2,8 @@
 
 use gateway_evidence::live::MaybeKnown;
 use gateway_findings::catalogue;
-use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity};
+use gateway_findings::problem::{LayerResult, Problem};
+use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::{count, list};
 use gateway_xds::table::{ResourceType, XdsResources};
 use gateway_xds::{FAILED_CLOSED, FAILED_OPEN, XdsProblem, plain_name};
@@ -12,41 +13,41 @@ use crate::facts::ExplainContext;
 use crate::facts::provenance::{GeneratedResources, Provenance};
 
 /// The snapshot layer for the resources generated from `subject`.
-pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> Layer {
-    let mut findings = Vec::new();
+pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> LayerResult {
+    let mut problems = Vec::new();
     let mut summaries = Vec::new();
     for (ir_key, generated) in provenance {
-        findings.extend(unpublished_snapshot(context, ir_key, subject));
-        findings.extend(problems(context, ir_key, generated, subject));
+        problems.extend(unpublished_snapshot(context, ir_key, subject));
+        problems.extend(unbuilt_parts(context, ir_key, generated, subject));
         let table = match context.table(ir_key) {
             Ok(table) => table,
-            Err(reason) => return Layer::unknown(LayerName::Snapshot, &reason),
+            Err(reason) => return LayerResult::unknown(LayerName::Snapshot, &reason),
         };
-        // Any other finding already explains why resources are missing.
-        if findings.is_empty() {
-            findings.extend(missing_resources(context, ir_key, table, generated, subject));
+        // Any other problem already explains why resources are missing.
+        if problems.is_empty() {
+            problems.extend(missing_resources(context, ir_key, table, generated, subject));
         }
         summaries.push(format!("{}: {}", table.version(), describe_resources(generated)));
     }
 
-    match findings.iter().find(|finding| finding.severity == Severity::Error) {
-        Some(worst) => Layer::no(LayerName::Snapshot, worst.cause.clone(), findings),
-        None if summaries.is_empty() => Layer::unknown(LayerName::Snapshot, "no xDS resources were generated"),
-        None => Layer {
-            findings,
-            ..Layer::yes(LayerName::Snapshot, summaries.join("; "))
+    match problems.iter().find(|problem| problem.severity == Severity::Error) {
+        Some(worst) => LayerResult::no(LayerName::Snapshot, worst.cause.clone(), problems),
+        None if summaries.is_empty() => LayerResult::unknown(LayerName::Snapshot, "no xDS resources were generated"),
+        None => LayerResult {
+            problems,
+            ..LayerResult::yes(LayerName::Snapshot, summaries.join("; "))
         },
     }
 }
 
-/// The finding for those of `generated` that the fleet's `table` lacks.
+/// The problem for those of `generated` that the fleet's `table` lacks.
 fn missing_resources(
     context: &ExplainContext<'_>,
     ir_key: &str,
     table: &XdsResources,
     generated: &GeneratedResources,
     subject: &ReportedObject,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let missing: Vec<String> = generated
         .resources()
         .filter(|(kind, name)| table.of(*kind).get(name).is_none())
@@ -66,7 +67,7 @@ fn missing_resources(
     }
     Some(
         catalogue::NOT_IN_SNAPSHOT
-            .found(subject.clone(), cause)
+            .problem(subject.clone(), cause)
             .fix(catalogue::NOT_IN_SNAPSHOT.fix),
     )
 }
@@ -99,17 +100,17 @@ fn describe_resources(generated: &GeneratedResources) -> String {
     )
 }
 
-/// The finding that a fleet is still served an earlier snapshot.
-fn unpublished_snapshot(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject) -> Option<Finding> {
+/// The problem that a fleet is still served an earlier snapshot.
+fn unpublished_snapshot(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject) -> Option<Problem> {
     let reason = why_out_of_date(context, ir_key)?;
-    let finding = catalogue::SNAPSHOT_HELD_BACK
-        .found(
+    let problem = catalogue::SNAPSHOT_HELD_BACK
+        .problem(
             subject.clone(),
             format!("the snapshot of {ir_key} is out of date: {reason}"),
         )
         .fact("held back", reason)
         .fix(catalogue::SNAPSHOT_HELD_BACK.fix);
-    Some(finding)
+    Some(problem)
 }
 
 /// Why a fleet's snapshot isn't the latest: the agent's reason, or else the translation's.
@@ -123,59 +124,60 @@ fn why_out_of_date(context: &ExplainContext<'_>, ir_key: &str) -> Option<String>
     context.outcome.snapshots.get(ir_key)?.stale_reason()
 }
 
-/// Findings for the parts of the IR among `generated` that couldn't be translated to Envoy resources.
-fn problems(
+/// Problems for the parts of the IR among `generated` that couldn't be translated to Envoy resources.
+fn unbuilt_parts(
     context: &ExplainContext<'_>,
     ir_key: &str,
     generated: &GeneratedResources,
     subject: &ReportedObject,
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     let Some(snapshot) = context.outcome.snapshots.get(ir_key) else {
         return Vec::new();
     };
     snapshot
         .problems
         .iter()
-        .filter(|problem| concerns(problem, generated, subject))
-        .map(|problem| not_built(subject, problem))
+        .filter(|unbuilt| concerns(unbuilt, generated, subject))
+        .map(|unbuilt| not_built(subject, unbuilt))
         .collect()
 }
 
-/// Whether `problem` is about `subject`, or about one of the resources `generated` from it.
-fn concerns(problem: &XdsProblem, generated: &GeneratedResources, subject: &ReportedObject) -> bool {
+/// Whether `unbuilt` is about `subject`, or about one of the resources `generated` from it.
+fn concerns(unbuilt: &XdsProblem, generated: &GeneratedResources, subject: &ReportedObject) -> bool {
     // A listener that can't be built has the name of its route configuration, which starts with its Gateway's.
     let mut names = generated.route_configurations.iter().chain(&generated.listeners);
-    if names.any(|name| *plain_name(name) == *problem.object) {
+    if names.any(|name| *plain_name(name) == *unbuilt.object) {
         return true;
     }
-    let after_subject = problem.object.strip_prefix(&subject.key());
-    if after_subject.is_some_and(|rest| rest.starts_with('/')) {
-        return true;
-    }
-    message_names(&problem.to_string(), generated, subject)
+    let is_below = |name: &str| {
+        unbuilt
+            .object
+            .strip_prefix(name)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    };
+    let own_names = [
+        subject.key(),
+        format!("{}/{}", subject.kind.to_lowercase(), subject.key()),
+    ];
+    own_names.iter().chain(&generated.clusters).any(|name| is_below(name))
+        || generated.routes.contains(&*unbuilt.object)
 }
 
-/// The finding for a part of the IR that couldn't be translated.
-pub(crate) fn not_built(subject: &ReportedObject, problem: &XdsProblem) -> Finding {
+/// The problem for a part of the IR that couldn't be translated.
+pub(crate) fn not_built(subject: &ReportedObject, unbuilt: &XdsProblem) -> Problem {
     let definition = catalogue::XDS_NOT_BUILT;
     // Only the failures of an extension server are marked as failing closed or open.
-    let severity = match problem.feature {
+    let severity = match unbuilt.feature {
         FAILED_CLOSED => Severity::Error,
         FAILED_OPEN => Severity::Warning,
         _ => {
             return definition
-                .found(subject.clone(), problem.to_string())
+                .problem(subject.clone(), unbuilt.to_string())
                 .fix(definition.fix);
         }
     };
-    let finding = definition
-        .found(subject.clone(), problem.message.clone())
+    let problem = definition
+        .problem(subject.clone(), unbuilt.message.clone())
         .fix("check why the extension server fails; the agent retries automatically");
-    Finding { severity, ..finding }
-}
-
-/// Whether a message names one of `generated` or the object itself.
-fn message_names(message: &str, generated: &GeneratedResources, subject: &ReportedObject) -> bool {
-    message.contains(&format!("{}/{}", subject.kind.to_lowercase(), subject.key()))
-        || generated.clusters.iter().any(|name| message.contains(name.as_str()))
+    Problem { severity, ..problem }
 }

@@ -5,14 +5,14 @@ use gateway_api::gateway_api::http_route_rule_filter::HttpRouteRuleFilter;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 use gateway_translate::decision::{RouteFragment, RouteKind};
 
 use crate::facts::ExplainContext;
-use crate::facts::sources::remark_finding;
+use crate::facts::sources::remark_problem;
 
-/// A finding for each HTTPRoute rule whose backends get no traffic, unless a filter responds instead.
-pub(super) fn rules_without_traffic(context: &ExplainContext<'_>, route: &RouteFragment) -> Vec<Finding> {
+/// A problem for each HTTPRoute rule whose backends get no traffic, unless a filter responds instead.
+pub(super) fn rules_without_traffic(context: &ExplainContext<'_>, route: &RouteFragment) -> Vec<Problem> {
     if route.kind != RouteKind::Http {
         return Vec::new();
     }
@@ -20,48 +20,48 @@ pub(super) fn rules_without_traffic(context: &ExplainContext<'_>, route: &RouteF
         return Vec::new();
     };
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for (index, rule) in object.spec.rules.iter().enumerate() {
         let has_responding_filter = || rule.filters.iter().any(|filter| responds(context, &route.key, filter));
         if !is_idle(rule) || has_responding_filter() {
             continue;
         }
         if rule.backend_refs.is_empty() {
-            findings.push(no_backend_finding(context, route, index));
+            problems.push(no_backend_problem(context, route, index));
         } else {
-            findings.push(zero_weights_finding(context, route, index));
+            problems.push(zero_weights_problem(context, route, index));
         }
     }
-    findings
+    problems
 }
 
-/// The finding for the rule at `index`, which has no backend.
-fn no_backend_finding(context: &ExplainContext<'_>, route: &RouteFragment, index: usize) -> Finding {
+/// The problem for the rule at `index`, which has no backend.
+fn no_backend_problem(context: &ExplainContext<'_>, route: &RouteFragment, index: usize) -> Problem {
     let subject = context.subject(route.kind.kind(), &route.key);
     let cause = "the rule has no backend and no filter that responds, so its requests get status 500";
     let path = format!("spec.rules[{index}]");
 
     // An unknown field may be a misspelling of the one that names the backends.
     if let Some(unknown) = context.sources.unknown_field(route.kind.kind(), &route.key, &path) {
-        return Finding {
+        return Problem {
             cause: cause.to_owned(),
-            ..remark_finding(catalogue::RULE_NOT_USED, unknown, &subject)
+            ..remark_problem(catalogue::RULE_NOT_USED, unknown, &subject)
         };
     }
     catalogue::RULE_NOT_USED
-        .found(subject, cause)
+        .problem(subject, cause)
         .at(path)
         .fix("add a backend to its `backendRefs`, or a filter that responds, such as RequestRedirect")
 }
 
-/// The finding for the rule at `index`, all of whose backends have weight 0.
-fn zero_weights_finding(context: &ExplainContext<'_>, route: &RouteFragment, index: usize) -> Finding {
+/// The problem for the rule at `index`, all of whose backends have weight 0.
+fn zero_weights_problem(context: &ExplainContext<'_>, route: &RouteFragment, index: usize) -> Problem {
     let subject = context.subject(route.kind.kind(), &route.key);
     let path = format!("spec.rules[{index}].backendRefs[0].weight");
     // Weight 0 is also how a backend is taken out of service.
     let fix = Fix::set(&subject, &path, 1).by_hand();
     catalogue::RULE_NOT_USED
-        .found(
+        .problem(
             subject,
             "every backend of the rule has weight 0, so its requests get status 500",
         )

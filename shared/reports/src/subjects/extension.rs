@@ -6,7 +6,8 @@ use gateway_api::extension_server::{HookRequest, HookResponse};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawObject;
 use gateway_findings::catalogue;
-use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity};
+use gateway_findings::problem::{LayerResult, Problem};
+use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::{count, list};
 
 use crate::facts::extension_uses::HookCall;
@@ -71,10 +72,10 @@ fn describe_gateway(context: &ExplainContext<'_>, key: &ObjectKey) -> String {
     }
 }
 
-/// The finding for an object that is meant to be referenced, but that no route refers to.
-pub(super) fn unused(subject: &ReportedObject) -> Finding {
+/// The problem for an object that is meant to be referenced, but that no route refers to.
+pub(super) fn unused(subject: &ReportedObject) -> Problem {
     catalogue::ATTACHED_TO_NOTHING
-        .found(
+        .problem(
             subject.clone(),
             "no served route refers to it, so it isn't sent to proxies or extension servers",
         )
@@ -85,7 +86,7 @@ pub(super) fn unused(subject: &ReportedObject) -> Finding {
 }
 
 /// The IR layer, from the servers' responses to all requests that included the object.
-pub(super) fn ir_layer(context: &ExplainContext<'_>, object: &RawObject, subject: &ReportedObject) -> Layer {
+pub(super) fn ir_layer(context: &ExplainContext<'_>, object: &RawObject, subject: &ReportedObject) -> LayerResult {
     let hook_calls = context.extension_uses(object).hook_calls;
     if hook_calls.is_empty() {
         return unsent_layer(context, object, subject);
@@ -94,31 +95,31 @@ pub(super) fn ir_layer(context: &ExplainContext<'_>, object: &RawObject, subject
     let responses = context.outcome.resources.hook_responses();
     let mut succeeded: Vec<&HookRequest> = Vec::new();
     let mut pending: Vec<&HookRequest> = Vec::new();
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for HookCall { ir_key, id, request } in &hook_calls {
         match responses.get(id).map(|response| &**response) {
             Some(HookResponse::Given(_)) => succeeded.push(request),
             Some(HookResponse::Failed { error }) => {
-                findings.push(hook_failure_finding(context, subject, ir_key, request, error));
+                problems.push(hook_failure_problem(context, subject, ir_key, request, error));
             }
             None => pending.push(request),
         }
     }
-    findings.sort_by_key(|finding| finding.severity);
-    findings.dedup();
+    problems.sort_by_key(|problem| problem.severity);
+    problems.dedup();
 
-    let layer = if let Some(error) = findings.iter().find(|finding| finding.severity == Severity::Error) {
-        Layer::no(LayerName::Ir, error.cause.clone(), Vec::new())
+    let layer = if let Some(error) = problems.iter().find(|problem| problem.severity == Severity::Error) {
+        LayerResult::no(LayerName::Ir, error.cause.clone(), Vec::new())
     } else if let Some(request) = pending.first() {
         context.undecided_layer(LayerName::Ir, &pending_message(context, request))
     } else {
-        Layer::yes(LayerName::Ir, describe_received(context, &succeeded))
+        LayerResult::yes(LayerName::Ir, describe_received(context, &succeeded))
     };
-    Layer { findings, ..layer }
+    LayerResult { problems, ..layer }
 }
 
 /// The IR layer of an object that no request has included.
-fn unsent_layer(context: &ExplainContext<'_>, object: &RawObject, subject: &ReportedObject) -> Layer {
+fn unsent_layer(context: &ExplainContext<'_>, object: &RawObject, subject: &ReportedObject) -> LayerResult {
     // Some requests are only sent once others have been answered.
     for ir_key in provenance::fleets_of(context, object) {
         if let Some(snapshot) = context.outcome.snapshots.get(&ir_key)
@@ -127,9 +128,9 @@ fn unsent_layer(context: &ExplainContext<'_>, object: &RawObject, subject: &Repo
             return context.undecided_layer(LayerName::Ir, &pending_message(context, request));
         }
     }
-    Layer {
-        findings: vec![never_sent_finding(subject)],
-        ..Layer::yes(LayerName::Ir, "not sent to any extension server")
+    LayerResult {
+        problems: vec![never_sent_problem(subject)],
+        ..LayerResult::yes(LayerName::Ir, "not sent to any extension server")
     }
 }
 
@@ -153,41 +154,41 @@ fn pending_message(context: &ExplainContext<'_>, request: &HookRequest) -> Strin
     format!("extension server {} hasn't responded yet for {about}", request.server)
 }
 
-/// The finding for a failed extension server request, with its effect.
-fn hook_failure_finding(
+/// The problem for a failed extension server request, with its effect.
+fn hook_failure_problem(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     ir_key: &str,
     request: &HookRequest,
     error: &str,
-) -> Finding {
+) -> Problem {
     let server = &request.server;
     let failure = request.failure_message(error);
 
     // If the snapshot was published in spite of the failure, one of its problems describes the effect.
-    let mut finding = if let Some(snapshot) = context.outcome.snapshots.get(ir_key)
-        && let Some(problem) = snapshot
+    let mut problem = if let Some(snapshot) = context.outcome.snapshots.get(ir_key)
+        && let Some(unbuilt) = snapshot
             .problems
             .iter()
-            .find(|problem| problem.message.starts_with(&failure))
+            .find(|unbuilt| unbuilt.message.starts_with(&failure))
     {
-        not_built(subject, problem)
+        not_built(subject, unbuilt)
     } else {
         let cause = format!("{failure}; the proxies of {ir_key} keep their current configuration");
         let fix = format!("check why {server} fails; the agent retries automatically");
-        catalogue::SNAPSHOT_HELD_BACK.found(subject.clone(), cause).fix(fix)
+        catalogue::SNAPSHOT_HELD_BACK.problem(subject.clone(), cause).fix(fix)
     };
 
     if visible_subject(context, request).is_none() {
-        finding.cause = format!("extension server {server} failed at {UNNAMED}: {error}");
+        problem.cause = format!("extension server {server} failed at {UNNAMED}: {error}");
     }
-    finding
+    problem
 }
 
-/// The finding for an object that has no effect because no hook sends it to a server.
-fn never_sent_finding(subject: &ReportedObject) -> Finding {
+/// The problem for an object that has no effect because no hook sends it to a server.
+fn never_sent_problem(subject: &ReportedObject) -> Problem {
     catalogue::NO_EFFECT_YET
-        .found(
+        .problem(
             subject.clone(),
             "it isn't sent to any extension server, so it has no effect",
         )

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_findings::catalogue;
-use gateway_findings::report::{Finding, Layer, LayerName, Severity};
+use gateway_findings::problem::{LayerResult, Problem};
+use gateway_findings::report::{LayerName, Severity};
 use gateway_findings::words::{count, list};
 use gateway_infra as infra;
 use gateway_ir::xds::Xds;
@@ -15,14 +16,14 @@ use gateway_translate::parent::{Parent, ParentKind};
 
 use crate::checks::{certificate, extensions};
 use crate::facts::{ExplainContext, manifest_of, provenance, value_at};
-use crate::layers::attachment::conflict_finding;
+use crate::layers::attachment::conflict_problem;
 use crate::layers::intermediate::describe_fleets;
-use crate::layers::listener_fault::listener_findings;
+use crate::layers::listener_fault::fault_problems;
 use crate::layers::parent_fault::{failed_gateway, foreign_class};
 use crate::layers::{delivery, patches, snapshot, traffic};
 
 /// The five layers of `gateway`.
-pub(crate) fn layers(context: &ExplainContext<'_>, gateway: &Gateway) -> Vec<Layer> {
+pub(crate) fn layers(context: &ExplainContext<'_>, gateway: &Gateway) -> Vec<LayerResult> {
     let key = gateway.key();
     let subject = context.subject("Gateway", &key);
     let gateway_context = context.outcome.translation.gateway(&key).map(Arc::as_ref);
@@ -33,7 +34,7 @@ pub(crate) fn layers(context: &ExplainContext<'_>, gateway: &Gateway) -> Vec<Lay
             ir_keys.push(Arc::clone(&gateway_context.ir_key));
             ir_layer(context, gateway_context, &gateway_context.parent(), &ir_keys)
         }
-        None => Layer::unknown(LayerName::Ir, "this controller doesn't manage it"),
+        None => LayerResult::unknown(LayerName::Ir, "this controller doesn't manage it"),
     };
 
     let provenance = provenance::of_fleets(context, &ir_keys);
@@ -51,15 +52,19 @@ pub(crate) fn layers(context: &ExplainContext<'_>, gateway: &Gateway) -> Vec<Lay
 }
 
 /// Layer 1: is it ours, usable, and are its listeners without conflict?
-fn attachment(context: &ExplainContext<'_>, gateway: &Gateway, gateway_context: Option<&GatewayContext>) -> Layer {
+fn attachment(
+    context: &ExplainContext<'_>,
+    gateway: &Gateway,
+    gateway_context: Option<&GatewayContext>,
+) -> LayerResult {
     let key = gateway.key();
     let Some(gateway_context) = gateway_context else {
-        let (summary, finding) = foreign_class(context, &key, &gateway.spec.gateway_class_name);
-        return Layer::no(LayerName::Attachment, summary, vec![finding]);
+        let (summary, problem) = foreign_class(context, &key, &gateway.spec.gateway_class_name);
+        return LayerResult::no(LayerName::Attachment, summary, vec![problem]);
     };
     if gateway_context.failed.is_some() {
         let summary = format!("Gateway {key} can't be used");
-        return Layer::no(LayerName::Attachment, summary, vec![failed_gateway(context, &key)]);
+        return LayerResult::no(LayerName::Attachment, summary, vec![failed_gateway(context, &key)]);
     }
     let listeners = gateway_context.listeners_of(&gateway_context.parent());
     if let Some(layer) = conflict_layer(context, &key, listeners) {
@@ -71,10 +76,10 @@ fn attachment(context: &ExplainContext<'_>, gateway: &Gateway, gateway_context: 
         gateway.spec.gateway_class_name,
         count(listeners.len(), "listener")
     );
-    let mut layer = Layer::yes(LayerName::Attachment, summary);
+    let mut layer = LayerResult::yes(LayerName::Attachment, summary);
     if gateway_context.rejected.is_some() {
         // It is served nevertheless, without the part that is at fault.
-        layer.findings.push(Finding {
+        layer.problems.push(Problem {
             severity: Severity::Warning,
             ..failed_gateway(context, &key)
         });
@@ -87,41 +92,41 @@ pub(super) fn conflict_layer(
     context: &ExplainContext<'_>,
     gateway: &ObjectKey,
     listeners: &[ListenerContext],
-) -> Option<Layer> {
-    let (names, findings): (Vec<String>, Vec<Finding>) = listeners
+) -> Option<LayerResult> {
+    let (names, problems): (Vec<String>, Vec<Problem>) = listeners
         .iter()
-        .filter_map(|listener| conflict_finding(context, gateway, listener))
+        .filter_map(|listener| conflict_problem(context, gateway, listener))
         .unzip();
-    if findings.is_empty() {
+    if problems.is_empty() {
         return None;
     }
     let summary = format!("listener {} is in conflict with another listener", list(names, "and"));
-    Some(Layer::no(LayerName::Attachment, summary, findings))
+    Some(LayerResult::no(LayerName::Attachment, summary, problems))
 }
 
-/// Findings for settings of its EnvoyProxy that this version doesn't implement yet.
-fn without_effect(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Finding> {
+/// Problems for settings of its EnvoyProxy that this version doesn't implement yet.
+fn without_effect(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Problem> {
     let Some(proxy) = &gateway_context.envoy_proxy else {
         return Vec::new();
     };
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for field in envoy_proxy::without_effect(&proxy.spec) {
         let path = format!("spec.{field}");
         let cause = format!("{path} of its EnvoyProxy has no effect");
-        let finding = match &gateway_context.own_envoy_proxy {
+        let problem = match &gateway_context.own_envoy_proxy {
             Some(key) => catalogue::NO_EFFECT_YET
-                .found(context.subject("EnvoyProxy", key), cause)
+                .problem(context.subject("EnvoyProxy", key), cause)
                 .at(path),
-            // When several EnvoyProxies are merged, the finding is on the Gateway, which has no such path.
-            None => catalogue::NO_EFFECT_YET.found(context.subject("Gateway", &gateway_context.gateway.key()), cause),
+            // When several EnvoyProxies are merged, the problem is on the Gateway, which has no such path.
+            None => catalogue::NO_EFFECT_YET.problem(context.subject("Gateway", &gateway_context.gateway.key()), cause),
         };
-        findings.push(finding.fix("no action is needed unless you rely on this setting"));
+        problems.push(problem.fix("no action is needed unless you rely on this setting"));
     }
-    findings
+    problems
 }
 
-/// Findings for EnvoyProxy settings that keep the proxies from being created as configured.
-fn infra_faults(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Finding> {
+/// Problems for EnvoyProxy settings that keep the proxies from being created as configured.
+fn infra_faults(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Problem> {
     let outcome = context.outcome;
     let Some(fleet) = outcome.translation.fleets.get(&gateway_context.ir_key) else {
         return Vec::new();
@@ -138,27 +143,30 @@ fn infra_faults(context: &ExplainContext<'_>, gateway_context: &GatewayContext) 
     let object = outcome.resources.envoy_proxies().get(&proxy.key());
     let manifest = object.map(|object| manifest_of(&**object)).unwrap_or_default();
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for fault in infra::faults::render_errors(&fleet.infra, &outcome.config) {
         let path = fault.path.to_string();
         let path = path.trim_start_matches("proxy.config.");
         let cause = format!("{path}: {}; {consequence}", fault.message);
-        let finding = if value_at(&manifest, path).is_some() {
+        let problem = if value_at(&manifest, path).is_some() {
             let subject = context.subject("EnvoyProxy", &proxy.key());
             let fix = format!("correct `{path}` of {subject}");
-            catalogue::PROXIES_NOT_AS_ASKED.found(subject, cause).at(path).fix(fix)
+            catalogue::PROXIES_NOT_AS_ASKED
+                .problem(subject, cause)
+                .at(path)
+                .fix(fix)
         } else {
             let subject = context.subject("Gateway", &gateway_context.gateway.key());
             let fix = format!("correct `{path}` of the EnvoyProxy of the Gateway or its class");
-            catalogue::PROXIES_NOT_AS_ASKED.found(subject, cause).fix(fix)
+            catalogue::PROXIES_NOT_AS_ASKED.problem(subject, cause).fix(fix)
         };
-        findings.push(finding);
+        problems.push(problem);
     }
-    findings
+    problems
 }
 
-/// The finding for a bootstrap that leaves the cookies of the fleet's OIDC routes on AES-CBC.
-fn weak_oidc_cookies(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Option<Finding> {
+/// The problem for a bootstrap that leaves the cookies of the fleet's OIDC routes on AES-CBC.
+fn weak_oidc_cookies(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Option<Problem> {
     let translation = &context.outcome.translation;
     let proxy = gateway_context.envoy_proxy.as_ref()?;
     let fleet = translation.fleets.get(&gateway_context.ir_key)?;
@@ -176,14 +184,16 @@ fn weak_oidc_cookies(context: &ExplainContext<'_>, gateway_context: &GatewayCont
     );
     // The defaults for all proxies in the configuration file aren't an object.
     let object = context.outcome.resources.envoy_proxies().get(&proxy.key());
-    let finding = if object.is_some_and(|object| object.spec.bootstrap.is_some()) {
+    let problem = if object.is_some_and(|object| object.spec.bootstrap.is_some()) {
         let subject = context.subject("EnvoyProxy", &proxy.key());
-        catalogue::WEAK_OIDC_COOKIES.found(subject, cause).at("spec.bootstrap")
+        catalogue::WEAK_OIDC_COOKIES
+            .problem(subject, cause)
+            .at("spec.bootstrap")
     } else {
         let subject = context.subject("Gateway", &gateway_context.gateway.key());
-        catalogue::WEAK_OIDC_COOKIES.found(subject, cause)
+        catalogue::WEAK_OIDC_COOKIES.problem(subject, cause)
     };
-    Some(finding.fix(format!(
+    Some(problem.fix(format!(
         "add {keys} to a `static_layer` of `layered_runtime` in the bootstrap"
     )))
 }
@@ -198,39 +208,39 @@ pub(super) fn listener_problems(
     context: &ExplainContext<'_>,
     gateway: &ObjectKey,
     listener: &ListenerContext,
-) -> Vec<Finding> {
-    let mut findings = Vec::new();
+) -> Vec<Problem> {
+    let mut problems = Vec::new();
     for closing in &listener.closing_routes {
         // Without a policy, the cause is an unknown field of the Gateway or ListenerSet itself.
         if closing.by.policy().is_none() {
-            findings.push(super::policy::fail_closed_finding(context, closing));
+            problems.push(super::policy::fail_closed_problem(context, closing));
         }
     }
-    findings.extend(faults(context, gateway, listener));
+    problems.extend(faults(context, gateway, listener));
     if let Some(gateway_context) = context.outcome.translation.gateway(gateway) {
-        findings.extend(certificate::listener_finding(context, gateway_context, listener));
-        findings.extend(certificate::expiry::listener_findings(
+        problems.extend(certificate::listener_problem(context, gateway_context, listener));
+        problems.extend(certificate::expiry::listener_problems(
             context,
             gateway_context,
             listener,
         ));
     }
-    findings
+    problems
 }
 
-/// The findings for the faults of a listener without a conflict. They are warnings if it is served nevertheless.
-fn faults(context: &ExplainContext<'_>, gateway: &ObjectKey, listener: &ListenerContext) -> Vec<Finding> {
+/// The problems for the faults of a listener without a conflict. They are warnings if it is served nevertheless.
+fn faults(context: &ExplainContext<'_>, gateway: &ObjectKey, listener: &ListenerContext) -> Vec<Problem> {
     let is_faultless = listener.ready && listener.faults.is_empty();
-    if is_faultless || conflict_finding(context, gateway, listener).is_some() {
+    if is_faultless || conflict_problem(context, gateway, listener).is_some() {
         return Vec::new();
     }
-    let mut findings = listener_findings(context, gateway, &listener.ir_name);
+    let mut problems = fault_problems(context, gateway, &listener.ir_name);
     if listener.ready {
-        for finding in &mut findings {
-            finding.severity = Severity::Warning;
+        for problem in &mut problems {
+            problem.severity = Severity::Warning;
         }
     }
-    findings
+    problems
 }
 
 /// Layer 2: are the listeners of `parent` valid, and how many Routes do they have?
@@ -239,42 +249,42 @@ pub(super) fn ir_layer(
     gateway_context: &GatewayContext,
     parent: &Parent,
     ir_keys: &[Arc<str>],
-) -> Layer {
-    let findings = ir_findings(context, gateway_context, parent);
-    if let Some(error) = findings.iter().find(|finding| finding.severity == Severity::Error) {
-        return Layer::no(LayerName::Ir, error.cause.clone(), findings);
+) -> LayerResult {
+    let problems = ir_problems(context, gateway_context, parent);
+    if let Some(error) = problems.iter().find(|problem| problem.severity == Severity::Error) {
+        return LayerResult::no(LayerName::Ir, error.cause.clone(), problems);
     }
     if !gateway_context.listeners.is_empty() {
-        let layer = Layer::yes(LayerName::Ir, describe_fleets(context, ir_keys));
-        return Layer { findings, ..layer };
+        let layer = LayerResult::yes(LayerName::Ir, describe_fleets(context, ir_keys));
+        return LayerResult { problems, ..layer };
     }
     if gateway_context.failed.is_some() {
-        return Layer::unknown(LayerName::Ir, "the Gateway can't be used, so it wasn't translated");
+        return LayerResult::unknown(LayerName::Ir, "the Gateway can't be used, so it wasn't translated");
     }
 
     let subject = context.subject(parent.kind.kind(), &parent.key);
-    let finding = catalogue::LISTENER_NOT_READY
-        .found(subject, "it has no listener, so it serves no traffic")
+    let problem = catalogue::LISTENER_NOT_READY
+        .problem(subject, "it has no listener, so it serves no traffic")
         .at("spec.listeners")
         .fix("add a listener to `spec.listeners`");
-    Layer::no(LayerName::Ir, "no listener", vec![finding])
+    LayerResult::no(LayerName::Ir, "no listener", vec![problem])
 }
 
-/// The findings on the listeners of `parent` and, for a Gateway, on its EnvoyProxy; the most severe first.
-fn ir_findings(context: &ExplainContext<'_>, gateway_context: &GatewayContext, parent: &Parent) -> Vec<Finding> {
+/// The problems on the listeners of `parent` and, for a Gateway, on its EnvoyProxy; the most severe first.
+fn ir_problems(context: &ExplainContext<'_>, gateway_context: &GatewayContext, parent: &Parent) -> Vec<Problem> {
     let key = gateway_context.gateway.key();
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for listener in gateway_context.listeners_of(parent) {
-        findings.extend(listener_problems(context, &key, listener));
+        problems.extend(listener_problems(context, &key, listener));
     }
     if parent.kind == ParentKind::Gateway {
-        findings.extend(without_effect(context, gateway_context));
-        findings.extend(infra_faults(context, gateway_context));
-        findings.extend(extensions::envoy_proxy_findings(context, gateway_context));
-        findings.extend(weak_oidc_cookies(context, gateway_context));
+        problems.extend(without_effect(context, gateway_context));
+        problems.extend(infra_faults(context, gateway_context));
+        problems.extend(extensions::envoy_proxy_problems(context, gateway_context));
+        problems.extend(weak_oidc_cookies(context, gateway_context));
     }
     // A field of the Gateway as a whole is reported by each of its listeners.
-    findings.dedup();
-    findings.sort_by_key(|finding| finding.severity);
-    findings
+    problems.dedup();
+    problems.sort_by_key(|problem| problem.severity);
+    problems
 }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use gateway_api::gateway_api::gateway_class::GatewayClass;
 use gateway_api::kubernetes::metadata::Object as _;
 use gateway_findings::catalogue;
-use gateway_findings::report::{Layer, LayerName, ReportedObject};
+use gateway_findings::problem::LayerResult;
+use gateway_findings::report::{LayerName, ReportedObject};
 use gateway_findings::words::count;
 
 use crate::facts::{ExplainContext, files_only_layer, provenance};
@@ -14,7 +15,7 @@ use crate::layers::parent_fault::refused_class;
 use crate::layers::{delivery, snapshot, traffic};
 
 /// The five layers of `class`.
-pub(crate) fn layers(context: &ExplainContext<'_>, class: &GatewayClass) -> Vec<Layer> {
+pub(crate) fn layers(context: &ExplainContext<'_>, class: &GatewayClass) -> Vec<LayerResult> {
     let key = class.key();
     let subject = context.subject("GatewayClass", &key);
     let attachment = attachment_layer(context, class, &subject);
@@ -38,7 +39,7 @@ pub(crate) fn layers(context: &ExplainContext<'_>, class: &GatewayClass) -> Vec<
     let provenance = provenance::of_fleets(context, &ir_keys);
     vec![
         attachment,
-        Layer::yes(LayerName::Ir, describe_fleets(context, &ir_keys)),
+        LayerResult::yes(LayerName::Ir, describe_fleets(context, &ir_keys)),
         snapshot::layer(context, &subject, &provenance),
         delivery::layer(context, &subject, &provenance),
         traffic::layer(context, &subject, &provenance),
@@ -46,22 +47,22 @@ pub(crate) fn layers(context: &ExplainContext<'_>, class: &GatewayClass) -> Vec<
 }
 
 /// Layer 1: does the class belong to this controller, and is it accepted?
-fn attachment_layer(context: &ExplainContext<'_>, class: &GatewayClass, subject: &ReportedObject) -> Layer {
+fn attachment_layer(context: &ExplainContext<'_>, class: &GatewayClass, subject: &ReportedObject) -> LayerResult {
     let name = subject.name.as_str();
     let Some(decision) = context.outcome.translation.classes.get(name) else {
         let controller = &class.spec.controller_name;
         let cause = format!("its controllerName {controller} doesn't match this controller");
         let fix = "no action is needed if it is for another controller; otherwise recreate the GatewayClass (the field \
                    is immutable)";
-        let finding = catalogue::FOREIGN_CLASS
-            .found(subject.clone(), cause)
+        let problem = catalogue::FOREIGN_CLASS
+            .problem(subject.clone(), cause)
             .at("spec.controllerName")
             .fix(fix);
         let summary = format!("it belongs to another controller: {controller}");
-        return Layer::no(LayerName::Attachment, summary, vec![finding]);
+        return LayerResult::no(LayerName::Attachment, summary, vec![problem]);
     };
     if decision.refusal().is_some() {
-        return Layer::no(
+        return LayerResult::no(
             LayerName::Attachment,
             "it isn't accepted",
             vec![refused_class(context, name)],
@@ -72,16 +73,16 @@ fn attachment_layer(context: &ExplainContext<'_>, class: &GatewayClass, subject:
     let users = gateways
         .filter(|gateway| gateway.spec.gateway_class_name == name)
         .count();
-    Layer::yes(
+    LayerResult::yes(
         LayerName::Attachment,
         format!("accepted, used by {}", count(users, "Gateway")),
     )
 }
 
 /// One of the later layers of a class that has no fleet.
-fn unused_layer(context: &ExplainContext<'_>, name: LayerName) -> Layer {
+fn unused_layer(context: &ExplainContext<'_>, name: LayerName) -> LayerResult {
     match name {
         LayerName::Delivery | LayerName::Warming if context.live.is_none() => files_only_layer(name),
-        _ => Layer::yes(name, "no Gateway uses the class"),
+        _ => LayerResult::yes(name, "no Gateway uses the class"),
     }
 }

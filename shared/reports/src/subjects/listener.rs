@@ -1,30 +1,31 @@
 //! One listener, layer by layer: is it free of conflicts, is it valid, and do the proxies have its port's resources?
 
 use gateway_api::kubernetes::metadata::Object as _;
-use gateway_findings::report::{Layer, LayerName, Severity};
+use gateway_findings::problem::LayerResult;
+use gateway_findings::report::{LayerName, Severity};
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
 use super::gateway::listener_problems;
 use crate::direct::reconcile;
 use crate::facts::{ExplainContext, provenance, suppression};
-use crate::layers::attachment::conflict_finding;
+use crate::layers::attachment::conflict_problem;
 use crate::layers::{delivery, patches, snapshot, traffic};
 
 /// The five layers of `listener`, which is one of `gateway`.
-pub fn layers(context: &ExplainContext<'_>, gateway: &GatewayContext, listener: &ListenerContext) -> Vec<Layer> {
+pub fn layers(context: &ExplainContext<'_>, gateway: &GatewayContext, listener: &ListenerContext) -> Vec<LayerResult> {
     let key = gateway.gateway.key();
     let subject = context.subject(listener.parent.kind.kind(), &listener.parent.key);
-    let attachment = match conflict_finding(context, &key, listener) {
-        Some((_, finding)) => Layer::no(LayerName::Attachment, finding.cause.clone(), vec![finding]),
-        None => Layer::yes(LayerName::Attachment, listener.parent.to_string()),
+    let attachment = match conflict_problem(context, &key, listener) {
+        Some((_, problem)) => LayerResult::no(LayerName::Attachment, problem.cause.clone(), vec![problem]),
+        None => LayerResult::yes(LayerName::Attachment, listener.parent.to_string()),
     };
 
-    let findings = listener_problems(context, &key, listener);
-    let ir = match findings.iter().find(|finding| finding.severity == Severity::Error) {
-        Some(worst) => Layer::no(LayerName::Ir, worst.cause.clone(), findings),
-        None => Layer {
-            findings,
-            ..Layer::yes(LayerName::Ir, "ready to serve")
+    let problems = listener_problems(context, &key, listener);
+    let ir = match problems.iter().find(|problem| problem.severity == Severity::Error) {
+        Some(worst) => LayerResult::no(LayerName::Ir, worst.cause.clone(), problems),
+        None => LayerResult {
+            problems,
+            ..LayerResult::yes(LayerName::Ir, "ready to serve")
         },
     };
 

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
 use gateway_api::kubernetes::metadata::Object as _;
-use gateway_findings::report::{Finding, Layer, LayerName};
+use gateway_findings::problem::{LayerResult, Problem};
+use gateway_findings::report::LayerName;
 use gateway_findings::words::count;
 use gateway_translate::parent::Parent;
 
@@ -15,10 +16,10 @@ use crate::layers::parent_fault::unattached_set;
 use crate::layers::{delivery, patches, snapshot, traffic};
 
 /// The five layers of `set`.
-pub(crate) fn layers(context: &ExplainContext<'_>, set: &ListenerSet) -> Vec<Layer> {
+pub(crate) fn layers(context: &ExplainContext<'_>, set: &ListenerSet) -> Vec<LayerResult> {
     let key = set.key();
-    if let Some((summary, finding)) = unattached_set(context, &key) {
-        return unattached_layers(summary, vec![finding]);
+    if let Some((summary, problem)) = unattached_set(context, &key) {
+        return unattached_layers(summary, vec![problem]);
     }
     // `unattached_set` reports every set that has no translated Gateway.
     let Some(gateway_context) = set
@@ -34,7 +35,7 @@ pub(crate) fn layers(context: &ExplainContext<'_>, set: &ListenerSet) -> Vec<Lay
     let listeners = gateway_context.listeners_of(&parent);
     let attachment = conflict_layer(context, &gateway, listeners).unwrap_or_else(|| {
         let summary = format!("{gateway}, {}", count(listeners.len(), "listener"));
-        Layer::yes(LayerName::Attachment, summary)
+        LayerResult::yes(LayerName::Attachment, summary)
     });
 
     let ir_keys = [Arc::clone(&gateway_context.ir_key)];
@@ -53,10 +54,10 @@ pub(crate) fn layers(context: &ExplainContext<'_>, set: &ListenerSet) -> Vec<Lay
 }
 
 /// The five layers of a set that no Gateway accepts.
-fn unattached_layers(summary: String, findings: Vec<Finding>) -> Vec<Layer> {
-    let mut layers = vec![Layer::no(LayerName::Attachment, summary, findings)];
+fn unattached_layers(summary: String, problems: Vec<Problem>) -> Vec<LayerResult> {
+    let mut layers = vec![LayerResult::no(LayerName::Attachment, summary, problems)];
     for name in LayerName::ALL.into_iter().skip(1) {
-        layers.push(Layer::unknown(name, "it isn't attached to a Gateway"));
+        layers.push(LayerResult::unknown(name, "it isn't attached to a Gateway"));
     }
     layers
 }

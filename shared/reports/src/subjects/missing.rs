@@ -7,41 +7,42 @@ use gateway_evidence::history::EventDetail;
 use gateway_findings::catalogue;
 use gateway_findings::extension_kind::EXTENSION;
 use gateway_findings::fix::Fix;
+use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject};
+use gateway_findings::report::{LayerName, ReportedObject};
 use gateway_findings::shell::ShellCommand;
 use gateway_findings::words::{age, list};
 
 use crate::facts::ExplainContext;
-use crate::facts::sources::broken_file_finding;
+use crate::facts::sources::broken_file_problem;
 
 /// The layers of an object that doesn't exist.
-pub(crate) fn layers(context: &ExplainContext<'_>, kind: ExplainKind, subject: &ReportedObject) -> Vec<Layer> {
+pub(crate) fn layers(context: &ExplainContext<'_>, kind: ExplainKind, subject: &ReportedObject) -> Vec<LayerResult> {
     let file_faults = context.sources.faults_of(&subject.kind, &subject.object_key());
     let attachment = if file_faults.is_empty() {
-        let finding = deleted(context, subject).unwrap_or_else(|| not_found(context, kind, subject));
-        Layer::no(LayerName::Attachment, format!("there is no {subject}"), vec![finding])
+        let problem = deleted(context, subject).unwrap_or_else(|| not_found(context, kind, subject));
+        LayerResult::no(LayerName::Attachment, format!("there is no {subject}"), vec![problem])
     } else {
-        let findings = file_faults
+        let problems = file_faults
             .iter()
-            .map(|fault| broken_file_finding(fault, subject))
+            .map(|fault| broken_file_problem(fault, subject))
             .collect();
-        Layer::no(
+        LayerResult::no(
             LayerName::Attachment,
             format!("{subject} is in an invalid file"),
-            findings,
+            problems,
         )
     };
 
     let mut layers = vec![attachment];
     for name in LayerName::ALL.into_iter().skip(1) {
-        layers.push(Layer::unknown(name, "there is no such object"));
+        layers.push(LayerResult::unknown(name, "there is no such object"));
     }
     layers
 }
 
-/// The finding for an object that was deleted within the history.
-fn deleted(context: &ExplainContext<'_>, subject: &ReportedObject) -> Option<Finding> {
+/// The problem for an object that was deleted within the history.
+fn deleted(context: &ExplainContext<'_>, subject: &ReportedObject) -> Option<Problem> {
     let history = context.live?.history.as_ref()?;
     let deletion = history.events.iter().rev().find(|event| {
         let is_subject = event.object.kind == subject.kind && event.object.key() == subject.key();
@@ -49,20 +50,20 @@ fn deleted(context: &ExplainContext<'_>, subject: &ReportedObject) -> Option<Fin
     })?;
 
     let ago = age(history.now.saturating_sub(deletion.at) / 1000);
-    let mut finding = catalogue::NO_SUCH_OBJECT
-        .found(subject.clone(), format!("{subject} was deleted {ago} ago"))
+    let mut problem = catalogue::NO_SUCH_OBJECT
+        .problem(subject.clone(), format!("{subject} was deleted {ago} ago"))
         .fix("if that wasn't intended, apply it again, and check whether a GitOps tool has pruned it")
         .fix(format!(
             "see its last traffic: `{} --since 1h`",
             subject.explain_command()
         ));
-    finding.since = Timestamp::from_unix_milliseconds(i64::try_from(deletion.at).ok()?);
-    Some(finding)
+    problem.since = Timestamp::from_unix_milliseconds(i64::try_from(deletion.at).ok()?);
+    Some(problem)
 }
 
-/// The finding for an object that doesn't exist, with suggestions.
-fn not_found(context: &ExplainContext<'_>, kind: ExplainKind, subject: &ReportedObject) -> Finding {
-    let finding = catalogue::NO_SUCH_OBJECT.found(subject.clone(), format!("{subject} was not found"));
+/// The problem for an object that doesn't exist, with suggestions.
+fn not_found(context: &ExplainContext<'_>, kind: ExplainKind, subject: &ReportedObject) -> Problem {
+    let problem = catalogue::NO_SUCH_OBJECT.problem(subject.clone(), format!("{subject} was not found"));
     let wanted = subject.object_key();
     let stored_keys = context.outcome.resources.keys(kind.kind());
     let existing: Vec<ObjectKey> = context
@@ -74,12 +75,12 @@ fn not_found(context: &ExplainContext<'_>, kind: ExplainKind, subject: &Reported
     let namesakes: Vec<&ObjectKey> = existing.iter().filter(|key| key.name == wanted.name).collect();
     if let Some(first) = namesakes.first() {
         let suggestions = namesakes.iter().map(|key| explain_instead(&subject.kind, key));
-        return finding
+        return problem
             .fact("seen", format!("{} {first}", subject.kind))
             .fixes(suggestions);
     }
     if let Some(key) = most_similar(&wanted, &existing) {
-        return finding.fix(explain_instead(&subject.kind, key));
+        return problem.fix(explain_instead(&subject.kind, key));
     }
 
     let seen = if existing.is_empty() {
@@ -87,7 +88,7 @@ fn not_found(context: &ExplainContext<'_>, kind: ExplainKind, subject: &Reported
     } else {
         list(existing.iter().map(ToString::to_string), "and")
     };
-    finding.fact("seen", seen).fix(catalogue::NO_SUCH_OBJECT.fix)
+    problem.fact("seen", seen).fix(catalogue::NO_SUCH_OBJECT.fix)
 }
 
 /// The first of `keys` with the name that is most similar to that of `wanted`. Names in its namespace are preferred.

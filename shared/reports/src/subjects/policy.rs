@@ -6,8 +6,9 @@ use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::raw_object::{RawKind, RawObject};
 use gateway_findings::catalogue;
 use gateway_findings::fix::{Fix, candidates};
+use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity};
+use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::list;
 use gateway_ir::patch::PatchResult;
 use gateway_translate::decision::{ClosedRule, ParentDecision};
@@ -23,17 +24,17 @@ use crate::facts::{ExplainContext, provenance, sources, value_at};
 use crate::layers::{delivery, remedy, snapshot, traffic};
 
 /// The first place that `object` is attached to, and its layers.
-pub(crate) fn layers(context: &ExplainContext<'_>, object: &RawObject) -> (String, Vec<Layer>) {
+pub(crate) fn layers(context: &ExplainContext<'_>, object: &RawObject) -> (String, Vec<LayerResult>) {
     let subject = context.subject_of(ExplainKind::Raw(object.id.kind), &object.id.key);
     let places = attached_places(context, object);
     let Some(first_place) = places.first() else {
         return (String::new(), unattached_layers(context, &subject, object));
     };
 
-    let mut attachment = Layer::yes(LayerName::Attachment, list(&places, "and"));
+    let mut attachment = LayerResult::yes(LayerName::Attachment, list(&places, "and"));
     let effect = "so the policy applies only to its other targets";
     attachment
-        .findings
+        .problems
         .extend(target::missing_targets(context, &subject, object, effect));
 
     let provenance = provenance::of_policy(context, object);
@@ -61,22 +62,22 @@ fn attached_places(context: &ExplainContext<'_>, object: &RawObject) -> Vec<Stri
 }
 
 /// The five layers of an object that is attached to nothing that is served.
-fn unattached_layers(context: &ExplainContext<'_>, subject: &ReportedObject, object: &RawObject) -> Vec<Layer> {
-    let finding = if object.id.kind == RawKind::Extension && object.targets.is_empty() {
+fn unattached_layers(context: &ExplainContext<'_>, subject: &ReportedObject, object: &RawObject) -> Vec<LayerResult> {
+    let problem = if object.id.kind == RawKind::Extension && object.targets.is_empty() {
         extension::unused(subject)
     } else {
         target::attached_to_nothing(context, subject, object)
     };
-    let mut attachment = Layer::yes(LayerName::Attachment, "not attached to any served target");
-    attachment.findings.push(finding);
+    let mut attachment = LayerResult::yes(LayerName::Attachment, "not attached to any served target");
+    attachment.problems.push(problem);
 
     let mut layers = vec![attachment];
-    layers.extend(Layer::without_configuration());
+    layers.extend(LayerResult::without_configuration());
     layers
 }
 
 /// The IR layer of a policy or extension resource.
-fn ir_layer(context: &ExplainContext<'_>, subject: &ReportedObject, object: &RawObject) -> Layer {
+fn ir_layer(context: &ExplainContext<'_>, subject: &ReportedObject, object: &RawObject) -> LayerResult {
     if let Some(layer) = rejected_layer(context, subject, object) {
         return layer;
     }
@@ -84,84 +85,86 @@ fn ir_layer(context: &ExplainContext<'_>, subject: &ReportedObject, object: &Raw
         return extension::ir_layer(context, object, subject);
     }
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for field in unknown_fields(object) {
-        findings.push(unknown_field_finding(subject, &field));
+        problems.push(unknown_field_problem(subject, &field));
     }
     for field in ignored_fields(object) {
-        findings.push(ignored_field_finding(subject, &field));
+        problems.push(ignored_field_problem(subject, &field));
     }
-    findings.extend(checks::policy_findings(context, subject, object));
-    add_warnings(context, subject, object, &mut findings);
-    findings.sort_by_key(|finding| finding.severity);
+    problems.extend(checks::policy_problems(context, subject, object));
+    add_warnings(context, subject, object, &mut problems);
+    problems.sort_by_key(|problem| problem.severity);
 
-    if let Some(error) = findings.iter().find(|finding| finding.severity == Severity::Error) {
-        return Layer::no(LayerName::Ir, error.cause.clone(), findings);
+    if let Some(error) = problems.iter().find(|problem| problem.severity == Severity::Error) {
+        return LayerResult::no(LayerName::Ir, error.cause.clone(), problems);
     }
     let overridden =
         decisions(&context.outcome.translation, object).find_map(|decision| decision.overridden.as_deref());
     let layer = match overridden {
-        Some(message) => Layer::yes(LayerName::Ir, format!("overridden: {message}")),
-        None => Layer::yes(LayerName::Ir, "it is in effect"),
+        Some(message) => LayerResult::yes(LayerName::Ir, format!("overridden: {message}")),
+        None => LayerResult::yes(LayerName::Ir, "it is in effect"),
     };
-    Layer { findings, ..layer }
+    LayerResult { problems, ..layer }
 }
 
-fn unknown_field_finding(policy: &ReportedObject, field: &str) -> Finding {
+fn unknown_field_problem(policy: &ReportedObject, field: &str) -> Problem {
     let cause = format!("this version doesn't support {field}, so the policy fails closed");
     catalogue::CLOSED_BY_POLICY
-        .found(policy.clone(), cause)
+        .problem(policy.clone(), cause)
         .at(field)
         .fix(catalogue::CLOSED_BY_POLICY.fix)
 }
 
-fn ignored_field_finding(policy: &ReportedObject, field: &str) -> Finding {
+fn ignored_field_problem(policy: &ReportedObject, field: &str) -> Problem {
     let fix = if field.starts_with("spec.compressor[") {
         Fix::from("add the field for its type, such as `gzip: {}` with `type: Gzip`")
     } else {
         Fix::remove(policy, field).with("if you don't need it")
     };
     catalogue::NO_EFFECT_YET
-        .found(policy.clone(), format!("{field} has no effect"))
+        .problem(policy.clone(), format!("{field} has no effect"))
         .at(field)
         .fix(fix)
 }
 
-/// Adds a finding for each setting in the `Warning` condition of `policy` that has none yet. A deprecated field applies
+/// Adds a problem for each setting in the `Warning` condition of `policy` that has none yet. A deprecated field applies
 /// as written, so it gets none.
 fn add_warnings(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     policy: &RawObject,
-    findings: &mut Vec<Finding>,
+    problems: &mut Vec<Problem>,
 ) {
     let warnings = decisions(&context.outcome.translation, policy).flat_map(|decision| &decision.warnings);
     for warning in warnings {
-        let is_reported = findings.iter().any(|finding| finding.cause == warning.message);
+        let is_reported = problems.iter().any(|problem| problem.cause == warning.message);
         if is_reported || warning.reason == reason::DEPRECATED_FIELD {
             continue;
         }
-        let finding = diagnostic_finding(catalogue::POLICY_WARNING, subject, warning);
-        findings.push(finding.fix(catalogue::POLICY_WARNING.fix));
+        let problem = diagnostic_problem(catalogue::POLICY_WARNING, subject, warning);
+        problems.push(problem.fix(catalogue::POLICY_WARNING.fix));
     }
 }
 
-/// A finding with the message of `diagnostic`, at its field if it has one.
-fn diagnostic_finding(
+/// A problem with the message of `diagnostic`, at its field if it has one.
+fn diagnostic_problem(
     definition: catalogue::FindingType,
     subject: &ReportedObject,
     diagnostic: &Diagnostic,
-) -> Finding {
-    let finding = definition.found(subject.clone(), diagnostic.message.clone());
+) -> Problem {
+    let problem = definition
+        .problem(subject.clone(), diagnostic.message.clone())
+        .for_fault(diagnostic);
     if diagnostic.path.is_root() {
-        finding
+        problem
     } else {
-        finding.at(diagnostic.path.to_string())
+        problem.at(diagnostic.path.to_string())
     }
 }
 
 /// The snapshot layer of a policy with patches: whether they are applied to its fleet's configuration.
-fn patch_layer(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObject) -> Option<Layer> {
+fn patch_layer(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObject) -> Option<LayerResult> {
     let PatchResult {
         name: _,
         namespace: _,
@@ -171,17 +174,17 @@ fn patch_layer(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &
         .patch_results()
         .find(|result| result.is_of(&policy.id))?;
     let Some(fault) = fault else {
-        return Some(Layer::yes(LayerName::Snapshot, "all its patches are applied"));
+        return Some(LayerResult::yes(LayerName::Snapshot, "all its patches are applied"));
     };
 
     let summary = format!("none of its patches is applied: {}", fault.message);
     let fixes = similar_resource_fixes(context, subject, policy, fault)
         .unwrap_or_else(|| remedy::fixes(context, subject, fault));
-    let finding = catalogue::POLICY_UNFIT
-        .found(subject.clone(), summary.clone())
+    let problem = catalogue::POLICY_UNFIT
+        .problem(subject.clone(), summary.clone())
         .at(fault.path.to_string())
         .fixes(fixes);
-    Some(Layer::no(LayerName::Snapshot, summary, vec![finding]))
+    Some(LayerResult::no(LayerName::Snapshot, summary, vec![problem]))
 }
 
 /// Fixes that suggest similar resource names, if no served resource has the name in the patch.
@@ -212,27 +215,27 @@ fn similar_resource_fixes(
     if fixes.is_empty() { None } else { Some(fixes) }
 }
 
-/// The layer of a policy that isn't accepted somewhere, with a finding for each thing that is wrong.
-fn rejected_layer(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObject) -> Option<Layer> {
-    let mut findings: Vec<Finding> = Vec::new();
+/// The layer of a policy that isn't accepted somewhere, with a problem for each thing that is wrong.
+fn rejected_layer(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObject) -> Option<LayerResult> {
+    let mut problems: Vec<Problem> = Vec::new();
     for fault in decisions(&context.outcome.translation, policy).flat_map(|decision| &decision.faults) {
-        let is_reported = findings.iter().any(|finding| finding.cause == fault.message);
+        let is_reported = problems.iter().any(|problem| problem.cause == fault.message);
         if !is_reported {
-            let finding = diagnostic_finding(finding_type(fault), subject, fault);
-            findings.push(finding.fixes(fixes(context, subject, policy, fault)));
+            let problem = diagnostic_problem(problem_type(fault), subject, fault);
+            problems.push(problem.fixes(fixes(context, subject, policy, fault)));
         }
     }
 
-    if let Some(error) = findings.iter().find(|finding| finding.severity == Severity::Error) {
-        return Some(Layer::no(LayerName::Ir, error.cause.clone(), findings));
+    if let Some(error) = problems.iter().find(|problem| problem.severity == Severity::Error) {
+        return Some(LayerResult::no(LayerName::Ir, error.cause.clone(), problems));
     }
     // A fault that is no error waits for a download.
-    let layer = Layer::unknown(LayerName::Ir, &findings.first()?.cause);
-    Some(Layer { findings, ..layer })
+    let layer = LayerResult::unknown(LayerName::Ir, &problems.first()?.cause);
+    Some(LayerResult { problems, ..layer })
 }
 
 /// The catalogue entry for a policy's fault.
-fn finding_type(fault: &Diagnostic) -> catalogue::FindingType {
+fn problem_type(fault: &Diagnostic) -> catalogue::FindingType {
     if fault.is_awaiting_fetch() {
         catalogue::NOT_ASKED
     } else {
@@ -268,8 +271,8 @@ fn describe_ancestor(ancestor: &ParentReference) -> String {
     }
 }
 
-/// A finding for each policy that closes rules of a route under `parent`.
-pub(crate) fn fail_closed_findings(context: &ExplainContext<'_>, parent: &ParentDecision) -> Vec<Finding> {
+/// A problem for each policy that closes rules of a route under `parent`.
+pub(crate) fn fail_closed_problems(context: &ExplainContext<'_>, parent: &ParentDecision) -> Vec<Problem> {
     let mut rules_by_cause: Vec<(&FailClosedCause, Vec<usize>)> = Vec::new();
     for ClosedRule { rule, because } in parent.listeners().iter().flat_map(|listener| &listener.closed) {
         match rules_by_cause.iter_mut().find(|(cause, _)| *cause == because) {
@@ -279,30 +282,36 @@ pub(crate) fn fail_closed_findings(context: &ExplainContext<'_>, parent: &Parent
         }
     }
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for (cause, rules) in rules_by_cause {
-        let paths = rules.iter().map(|rule| format!("spec.rules[{rule}]"));
-        findings.push(fail_closed_finding(context, cause).fact("closed", list(paths, "and")));
+        let breaks: Vec<String> = rules.iter().map(|rule| format!("spec.rules[{rule}]")).collect();
+        let problem = fail_closed_problem(context, cause).fact("closed", list(&breaks, "and"));
+        problems.push(Problem { breaks, ..problem });
     }
-    findings
+    problems
 }
 
-/// The finding for a setting that isn't enforced, on the object that has it.
-pub(super) fn fail_closed_finding(context: &ExplainContext<'_>, closing: &FailClosedCause) -> Finding {
+/// The problem for a setting that isn't enforced, on the object that has it.
+pub(super) fn fail_closed_problem(context: &ExplainContext<'_>, closing: &FailClosedCause) -> Problem {
     let subject = match &closing.by {
         FailClosedOwner::Policy(policy) => context.subject_of(ExplainKind::Raw(policy.kind), &policy.key),
         FailClosedOwner::Parent(kind, key) => context.subject(kind.names().kind, key),
     };
-    let finding = match &closing.fault {
+    let problem = match &closing.fault {
         Some(fault) => {
             let fixes = sources::suggested_fixes(context, &subject, &closing.field)
                 .unwrap_or_else(|| remedy::fixes(context, &subject, fault));
-            finding_type(fault).found(subject, closing.to_string()).fixes(fixes)
+            let caused_by = Some(Box::new(diagnostic_problem(problem_type(fault), &subject, fault)));
+            let effect = problem_type(fault)
+                .problem(subject, closing.to_string())
+                .for_fault(fault)
+                .fixes(fixes);
+            Problem { caused_by, ..effect }
         }
         // The field is unknown.
         None => catalogue::CLOSED_BY_POLICY
-            .found(subject, closing.to_string())
+            .problem(subject, closing.to_string())
             .fix(catalogue::CLOSED_BY_POLICY.fix),
     };
-    finding.at(closing.field.clone())
+    problem.at(closing.field.clone())
 }

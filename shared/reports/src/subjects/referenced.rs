@@ -9,23 +9,23 @@ use gateway_api::kinds::{Capability, ObjectKind};
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_evidence::certificate::in_pem;
 use gateway_findings::catalogue::BACKEND_INVALID;
+use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity};
+use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::{age, count, list};
-use gateway_resources::references::referenced_by_value;
+use gateway_resources::reference_finder::Reference;
 use gateway_translate::status::backend::backend_status;
-use serde_json::Value;
 
 use super::rule::backend_traffic_layer;
 use crate::checks::backends::without_endpoints;
 use crate::checks::certificate::expiry;
 use crate::facts::provenance::{self, GeneratedResources, Provenance};
 use crate::facts::usage::{Usage, Users};
-use crate::facts::{ExplainContext, evidence_scope, reference_at};
+use crate::facts::{ExplainContext, evidence_scope};
 use crate::layers::{delivery, snapshot, traffic};
 
 /// The layers of the object `key` of `kind`; `None` if it doesn't exist.
-pub(crate) fn layers(context: &ExplainContext<'_>, kind: ObjectKind, key: &ObjectKey) -> Option<Vec<Layer>> {
+pub(crate) fn layers(context: &ExplainContext<'_>, kind: ObjectKind, key: &ObjectKey) -> Option<Vec<LayerResult>> {
     let object = context.outcome.resources.get(kind.names().kind, key);
     let usages = context.usages(kind);
     let Some(usage) = usages.get(key).filter(|usage| !usage.users.is_empty()) else {
@@ -43,21 +43,21 @@ pub(crate) fn layers(context: &ExplainContext<'_>, kind: ObjectKind, key: &Objec
     let mut visible_users = usage.users.clone();
     visible_users.retain(|(kind, key)| context.may_name(*kind, key));
     let hidden_users = usage.users.len() - visible_users.len();
-    let mut findings = reference_findings(context, &visible_users, kind, &subject);
-    for expiring in expiry::holder_findings(context, &subject, &object) {
-        if !findings.contains(&expiring) {
-            findings.push(expiring);
+    let mut problems = reference_problems(context, &visible_users, kind, &subject);
+    for expiring in expiry::holder_problems(context, &subject, &object) {
+        if !problems.contains(&expiring) {
+            problems.push(expiring);
         }
     }
 
-    let mut layers = vec![Layer::yes(
+    let mut layers = vec![LayerResult::yes(
         LayerName::Attachment,
         describe_users(context, &visible_users, hidden_users),
     )];
     if kind.has(Capability::Backend) {
-        layers.extend(backend_layers(context, &subject, usage, findings));
+        layers.extend(backend_layers(context, &subject, usage, problems));
     } else {
-        layers.extend(configuration_layers(context, &subject, &object, &usage.users, findings));
+        layers.extend(configuration_layers(context, &subject, &object, &usage.users, problems));
     }
     Some(layers)
 }
@@ -67,8 +67,8 @@ fn backend_layers(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     usage: &Usage,
-    findings: Vec<Finding>,
-) -> [Layer; 4] {
+    problems: Vec<Problem>,
+) -> [LayerResult; 4] {
     let Usage {
         users: _,
         clusters,
@@ -86,7 +86,7 @@ fn backend_layers(
     [
         ir_layer(
             format!("requests are sent to {}", count(*endpoints, "endpoint")),
-            findings,
+            problems,
         ),
         snapshot::layer(context, subject, &provenance),
         delivery::layer(context, subject, &provenance),
@@ -100,8 +100,8 @@ fn configuration_layers(
     subject: &ReportedObject,
     object: &AnyObject,
     users: &Users,
-    findings: Vec<Finding>,
-) -> [Layer; 4] {
+    problems: Vec<Problem>,
+) -> [LayerResult; 4] {
     let queried = users
         .iter()
         .filter_map(|(kind, key)| Some((ExplainKind::of(*kind)?, key.clone())));
@@ -110,31 +110,31 @@ fn configuration_layers(
     let summary = describe_certificate(object, context.outcome.resources.now())
         .unwrap_or_else(|| format!("used for {}", count(fleets.len(), "fleet")));
     [
-        ir_layer(summary, findings),
+        ir_layer(summary, problems),
         snapshot::layer(context, subject, &provenance),
         delivery::layer(context, subject, &provenance),
         traffic::layer(context, subject, &provenance),
     ]
 }
 
-/// The IR layer with `findings`. It has `summary` unless one of them is an error.
-fn ir_layer(summary: String, findings: Vec<Finding>) -> Layer {
-    match findings.iter().find(|finding| finding.severity == Severity::Error) {
-        Some(error) => Layer::no(LayerName::Ir, error.cause.clone(), findings),
-        None => Layer {
-            findings,
-            ..Layer::yes(LayerName::Ir, summary)
+/// The IR layer with `problems`. It has `summary` unless one of them is an error.
+fn ir_layer(summary: String, problems: Vec<Problem>) -> LayerResult {
+    match problems.iter().find(|problem| problem.severity == Severity::Error) {
+        Some(error) => LayerResult::no(LayerName::Ir, error.cause.clone(), problems),
+        None => LayerResult {
+            problems,
+            ..LayerResult::yes(LayerName::Ir, summary)
         },
     }
 }
 
 /// The layers of an object that nothing refers to.
-fn unused_layers(fault: Option<Finding>) -> Vec<Layer> {
-    let mut layers = vec![Layer::unused()];
-    for layer in Layer::without_configuration() {
+fn unused_layers(fault: Option<Problem>) -> Vec<LayerResult> {
+    let mut layers = vec![LayerResult::unused()];
+    for layer in LayerResult::without_configuration() {
         match &fault {
             Some(fault) if layer.name == LayerName::Ir => {
-                layers.push(Layer::no(LayerName::Ir, fault.cause.clone(), vec![fault.clone()]));
+                layers.push(LayerResult::no(LayerName::Ir, fault.cause.clone(), vec![fault.clone()]));
             }
             _ => layers.push(layer),
         }
@@ -143,7 +143,7 @@ fn unused_layers(fault: Option<Finding>) -> Vec<Layer> {
 }
 
 /// The fault in an object's own status, whether or not it is used.
-fn own_fault(context: &ExplainContext<'_>, object: &AnyObject) -> Option<Finding> {
+fn own_fault(context: &ExplainContext<'_>, object: &AnyObject) -> Option<Problem> {
     let AnyObject::Backend(backend) = object else {
         return None;
     };
@@ -156,7 +156,7 @@ fn own_fault(context: &ExplainContext<'_>, object: &AnyObject) -> Option<Finding
         return without_endpoints(context, backend);
     };
     let subject = context.subject(object.row().names().kind, &object.key());
-    Some(BACKEND_INVALID.found(subject, refusal.message))
+    Some(BACKEND_INVALID.problem(subject, refusal.message))
 }
 
 fn describe_users(context: &ExplainContext<'_>, visible: &Users, hidden: usize) -> String {
@@ -170,48 +170,46 @@ fn describe_users(context: &ExplainContext<'_>, visible: &Users, hidden: usize) 
     format!("used by {}", list(names, "and"))
 }
 
-/// The findings on `subject`, which is of `subject_kind`, and on the references to it from `users`.
-fn reference_findings(
+/// The problems on `subject`, which is of `subject_kind`, and on the references to it from `users`.
+fn reference_problems(
     context: &ExplainContext<'_>,
     users: &Users,
     subject_kind: ObjectKind,
     subject: &ReportedObject,
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     let key = subject.object_key();
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for (user_kind, user) in users {
         let object = context.outcome.resources.get(user_kind.names().kind, user);
         let manifest = object.and_then(|object| object.manifest().ok()).unwrap_or_default();
-        for finding in configuration_findings(context, *user_kind, user) {
-            let is_at_reference = reference_of(&finding, &manifest)
-                .is_some_and(|reference| referenced_by_value(reference, &user.namespace, subject_kind).contains(&key));
-            if is_at_reference || finding.object == *subject {
-                findings.push(finding);
+        for problem in configuration_problems(context, *user_kind, user) {
+            let reference = problem
+                .path
+                .as_ref()
+                .and_then(|path| Reference::around(&manifest, path));
+            let is_at_reference = reference
+                .is_some_and(|found| found.kind == subject_kind.names().kind && found.key(&user.namespace) == key);
+            if is_at_reference || problem.object == *subject {
+                problems.push(problem);
             }
         }
     }
 
-    findings.sort_by_key(|finding| finding.severity);
+    problems.sort_by_key(|problem| problem.severity);
     let mut seen = BTreeSet::new();
-    findings.retain(|finding| seen.insert((finding.object.clone(), finding.path.clone(), finding.cause.clone())));
-    findings
+    problems.retain(|problem| seen.insert((problem.object.clone(), problem.path.clone(), problem.cause.clone())));
+    problems
 }
 
-/// The findings in the attachment and IR layers of an object.
-fn configuration_findings(context: &ExplainContext<'_>, kind: ObjectKind, key: &ObjectKey) -> Vec<Finding> {
+/// The problems in the attachment and IR layers of an object.
+fn configuration_problems(context: &ExplainContext<'_>, kind: ObjectKind, key: &ObjectKey) -> Vec<Problem> {
     let layers = ExplainKind::of(kind).and_then(|kind| super::layers(context, kind, key));
     layers
         .unwrap_or_default()
         .into_iter()
         .filter(|layer| matches!(layer.name, LayerName::Attachment | LayerName::Ir))
-        .flat_map(|layer| layer.findings)
+        .flat_map(|layer| layer.problems)
         .collect()
-}
-
-/// The object reference in `manifest` that contains the field of `finding`.
-fn reference_of<'m>(finding: &Finding, manifest: &'m Value) -> Option<&'m Value> {
-    let (_, reference) = reference_at(manifest, finding.path.as_deref()?)?;
-    Some(reference)
 }
 
 /// Describes the object's certificate: its names and expiry.

@@ -1,16 +1,17 @@
 //! A Route, layer by layer.
 
-use gateway_findings::report::{Layer, LayerName, ReportedObject, Severity, Verdict};
+use gateway_findings::problem::LayerResult;
+use gateway_findings::report::{LayerName, ReportedObject, Severity, Verdict};
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 
-use super::unknowns;
 use crate::direct::reconcile;
 use crate::facts::{ExplainContext, provenance, suppression};
+use crate::gaps::{self, GapResponse};
 use crate::layers::parent_fault::other_controller;
 use crate::layers::{attachment, delivery, intermediate, patches, reference_fault, snapshot, traffic};
 
 /// The five layers of `route` as a whole. Parents that are [`served_elsewhere`] are mentioned and not judged.
-pub(super) fn at_all_parents(context: &ExplainContext<'_>, route: &RouteFragment) -> Vec<Layer> {
+pub(super) fn at_all_parents(context: &ExplainContext<'_>, route: &RouteFragment) -> Vec<LayerResult> {
     let mut judged = Vec::new();
     let mut notes = Vec::new();
     for parent in &route.parents {
@@ -55,23 +56,29 @@ fn unattached_ir_layer(
     route: &RouteFragment,
     parents: &[&ParentDecision],
     subject: &ReportedObject,
-    attachment: &Layer,
-) -> Layer {
-    let mut findings = Vec::new();
-    let mut refusals = attachment.findings.iter();
-    if refusals.any(|finding| unknowns::is_uncertain(&context.sources.unknowns, subject, finding)) {
+    attachment: &LayerResult,
+) -> LayerResult {
+    let mut problems = Vec::new();
+    let mut refusals = attachment.problems.iter();
+    if refusals.any(|problem| {
+        gaps::under(context, subject, &[], problem).is_some_and(|gap| gap.response != GapResponse::AskStatus)
+    }) {
         for parent in parents {
-            findings.extend(reference_fault::others(context, route, parent));
+            problems.extend(reference_fault::others(context, route, parent));
         }
     }
-    match findings.iter().find(|finding| finding.severity == Severity::Error) {
-        Some(error) => Layer::no(LayerName::Ir, error.cause.clone(), findings),
-        None => Layer::unknown(LayerName::Ir, "no listener accepts it, so it wasn't translated"),
+    match problems.iter().find(|problem| problem.severity == Severity::Error) {
+        Some(error) => LayerResult::no(LayerName::Ir, error.cause.clone(), problems),
+        None => LayerResult::unknown(LayerName::Ir, "no listener accepts it, so it wasn't translated"),
     }
 }
 
 /// The five layers of `route`, considering only `parents`.
-pub(crate) fn layers(context: &ExplainContext<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Vec<Layer> {
+pub(crate) fn layers(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parents: &[&ParentDecision],
+) -> Vec<LayerResult> {
     let attachment = attachment::layer(context, route, parents);
     let is_attached = parents.iter().any(|parent| parent.attachments().next().is_some());
     let subject = context.subject(route.kind.kind(), &route.key);

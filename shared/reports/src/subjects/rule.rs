@@ -1,4 +1,4 @@
-//! The layers of one rule of a Route, or of one backend of a rule: the Route's layers without the findings on the
+//! The layers of one rule of a Route, or of one backend of a rule: the Route's layers without the problems on the
 //! others.
 
 use std::collections::BTreeSet;
@@ -7,10 +7,11 @@ use std::sync::Arc;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::live::{EndpointCount, MaybeKnown};
 use gateway_findings::catalogue;
-use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
+use gateway_findings::problem::{LayerResult, Problem};
+use gateway_findings::report::{LayerName, ReportedObject, Severity, Verdict};
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::metadata::ResourceMetadata;
-use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
+use gateway_translate::decision::{ParentOutcome, RouteFragment};
 use serde_json::Value;
 
 use crate::facts::localities::localities;
@@ -18,22 +19,15 @@ use crate::facts::provenance::{self, Provenance};
 use crate::facts::{ExplainContext, files_only_layer};
 use crate::layers::traffic;
 
-/// The layers of the rule at `index`, given the layers of its whole Route at `parents`.
+/// The layers of the rule at `index`, given the layers of its whole Route.
 pub fn layers(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
-    parents: &[ParentDecision],
-    route_layers: &[Layer],
+    route_layers: &[LayerResult],
     index: usize,
-) -> Vec<Layer> {
+) -> Vec<LayerResult> {
     let subject = context.subject(route.kind.kind(), &route.key);
-    let scope_of = |rule: usize| FindingScope::new(parents, rule, &format!("spec.rules[{rule}]"));
-    let this_rule = scope_of(index);
-    let other_rules: Vec<FindingScope<'_>> = rules(parents).filter(|rule| *rule != index).map(scope_of).collect();
-    // A finding that belongs to no rule is about the whole Route, so every rule has it.
-    let is_relevant = |finding: &Finding| {
-        this_rule.covers(finding, &subject) || !other_rules.iter().any(|other| other.covers(finding, &subject))
-    };
+    let is_relevant = |problem: &Problem| is_of_rule(problem, &subject, index);
 
     let mut layers = Vec::new();
     for layer in route_layers {
@@ -133,17 +127,15 @@ fn list_at<'v>(object: &'v Value, field: &str) -> &'v [Value] {
 pub fn backend_layers(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
-    route_layers: &[Layer],
+    route_layers: &[LayerResult],
     backend: &RuleBackendRef,
-) -> Vec<Layer> {
+) -> Vec<LayerResult> {
     let subject = context.subject(route.kind.kind(), &route.key);
-    let scope = FindingScope::new(&route.parents, backend.rule, &backend.path);
+
     let mut layers = Vec::new();
     for layer in route_layers {
         if matches!(layer.name, LayerName::Attachment | LayerName::Ir) {
-            layers.push(narrowed(layer, |finding| {
-                scope.matches_path_or_cause(finding, &subject)
-            }));
+            layers.push(narrowed(layer, |problem| is_at(problem, &subject, &backend.path)));
         }
     }
 
@@ -160,17 +152,17 @@ pub(super) fn backend_traffic_layer(
     backend: &ReportedObject,
     clusters: &Provenance,
     is_alone: bool,
-) -> Layer {
+) -> LayerResult {
     let has_cluster = clusters.values().any(|generated| !generated.clusters.is_empty());
     let layer = clusters_layer(context, subject, clusters);
     match layer.verdict {
-        Verdict::Yes if !has_cluster => Layer::unknown(LayerName::Warming, "no proxy sends traffic to it"),
+        Verdict::Yes if !has_cluster => LayerResult::unknown(LayerName::Warming, "no proxy sends traffic to it"),
         Verdict::Yes if !is_alone && !all_healthy(context, clusters) => {
             if let Some(count) = own_endpoints(context, backend, clusters) {
                 return with_own_endpoints(layer, backend, count);
             }
             let why = "it shares a cluster with other backends, and some endpoints are unhealthy";
-            Layer::unknown(LayerName::Warming, why)
+            LayerResult::unknown(LayerName::Warming, why)
         }
         _ => layer,
     }
@@ -202,95 +194,61 @@ fn own_endpoints(
 }
 
 /// The `layer` of a cluster that serves, for one `backend` in it, which has `count` endpoints.
-fn with_own_endpoints(mut layer: Layer, backend: &ReportedObject, count: EndpointCount) -> Layer {
+fn with_own_endpoints(mut layer: LayerResult, backend: &ReportedObject, count: EndpointCount) -> LayerResult {
     let EndpointCount { healthy, total } = count;
     layer.summary = format!("healthy endpoints of its own: {healthy} of {total}");
     if healthy == 0 && !layer.has_warning() {
         let cause = format!("no endpoint of {backend} is healthy, and its rule has other backends");
         let definition = catalogue::NO_HEALTHY_ENDPOINT;
-        let mut finding = definition.found(backend.clone(), cause).fix(definition.fix);
-        finding.severity = Severity::Warning;
-        layer.findings.push(finding);
+        let mut problem = definition.problem(backend.clone(), cause).fix(definition.fix);
+        problem.severity = Severity::Warning;
+        layer.problems.push(problem);
     }
     layer
 }
 
 /// Whether the proxies have a rule's clusters, and whether those are healthy.
-fn clusters_layer(context: &ExplainContext<'_>, subject: &ReportedObject, clusters: &Provenance) -> Layer {
+fn clusters_layer(context: &ExplainContext<'_>, subject: &ReportedObject, clusters: &Provenance) -> LayerResult {
     if context.live.is_none() {
         return files_only_layer(LayerName::Warming);
     }
     if clusters.values().all(|generated| generated.clusters.is_empty()) {
-        return Layer::yes(LayerName::Warming, "Envoy responds directly");
+        return LayerResult::yes(LayerName::Warming, "Envoy responds directly");
     }
     traffic::layer(context, subject, clusters)
 }
 
-/// Matches the findings that belong to one rule or reference.
-struct FindingScope<'r> {
-    path: String,
-    causes: BTreeSet<&'r str>,
-    /// The reasons why policies close it, worded as in findings.
-    fail_closed_causes: BTreeSet<String>,
+/// Whether the rule at `index` of `route` has `problem`. Every rule has one that belongs to none.
+pub fn is_of_rule(problem: &Problem, route: &ReportedObject, index: usize) -> bool {
+    is_at(problem, route, &format!("spec.rules[{index}]")) || !is_at(problem, route, "spec.rules[")
 }
 
-impl<'r> FindingScope<'r> {
-    /// The scope of the field at `path`, which is the rule with the index `rule` or a part of it.
-    fn new(parents: &'r [ParentDecision], rule: usize, path: &str) -> Self {
-        let mut causes = BTreeSet::new();
-        let mut fail_closed_causes = BTreeSet::new();
-        for parent in parents {
-            for fault in &parent.faults {
-                if fault.diagnostic.path.to_string().starts_with(path) {
-                    causes.insert(fault.diagnostic.message.as_str());
-                }
-            }
-            for closed in parent.listeners().iter().flat_map(|listener| &listener.closed) {
-                if closed.rule == rule {
-                    fail_closed_causes.insert(closed.because.to_string());
-                }
-            }
-        }
-        Self {
-            path: path.to_owned(),
-            causes,
-            fail_closed_causes,
-        }
-    }
-
-    /// Whether a finding on the Route `subject` belongs to this rule or reference.
-    fn covers(&self, finding: &Finding, subject: &ReportedObject) -> bool {
-        self.matches_path_or_cause(finding, subject) || self.fail_closed_causes.contains(&finding.cause)
-    }
-
-    /// Like `covers`, but ignores policies that close the whole rule.
-    fn matches_path_or_cause(&self, finding: &Finding, subject: &ReportedObject) -> bool {
-        let is_within = finding.path.as_ref().is_some_and(|path| path.starts_with(&self.path));
-        (is_within && finding.object == *subject) || self.causes.contains(finding.cause.as_str())
-    }
+/// Whether `problem` is in or breaks a field of `route` whose path begins with `field`.
+fn is_at(problem: &Problem, route: &ReportedObject, field: &str) -> bool {
+    let is_within = |path: &String| path.starts_with(field);
+    problem.breaks.iter().any(is_within)
+        || (problem.object.kind == route.kind
+            && problem.object.key() == route.key()
+            && problem.path.iter().any(is_within))
 }
 
-fn rules(parents: &[ParentDecision]) -> impl Iterator<Item = usize> {
-    0..parents.iter().map(|parent| parent.rules).max().unwrap_or_default()
-}
-
-/// A Route's layer, narrowed to the findings that match `is_relevant`.
-fn narrowed(layer: &Layer, is_relevant: impl Fn(&Finding) -> bool) -> Layer {
-    let findings: Vec<Finding> = layer
-        .findings
+/// A Route's layer, narrowed to the problems that match `is_relevant`.
+fn narrowed(layer: &LayerResult, is_relevant: impl Fn(&Problem) -> bool) -> LayerResult {
+    let problems: Vec<Problem> = layer
+        .problems
         .iter()
-        .filter(|finding| is_relevant(finding))
+        .filter(|problem| is_relevant(problem))
         .cloned()
         .collect();
-    match findings.iter().find(|finding| finding.severity == Severity::Error) {
-        Some(worst) => Layer::no(layer.name, worst.cause.clone(), findings),
-        // The errors belong to others, so this part passes. A layer that is broken without any finding stays broken.
-        None if layer.verdict == Verdict::No && !layer.findings.is_empty() => Layer {
-            findings,
-            ..Layer::yes(layer.name, "")
+    match problems.iter().find(|problem| problem.severity == Severity::Error) {
+        Some(worst) => LayerResult::no(layer.name, worst.cause.clone(), problems),
+        // The errors belong to others, so this part passes. A layer that is broken without any problem stays broken.
+        None if layer.verdict == Verdict::No && !layer.problems.is_empty() => LayerResult {
+            problems,
+            ..LayerResult::yes(layer.name, "")
         },
-        None => Layer {
-            findings,
+        None => LayerResult {
+            problems,
             ..layer.clone()
         },
     }

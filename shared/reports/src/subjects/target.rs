@@ -1,11 +1,12 @@
-//! Findings and suggestions for policy targets that don't exist.
+//! Problems and suggestions for policy targets that don't exist.
 
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{RawKind, RawObject};
 use gateway_findings::catalogue;
 use gateway_findings::fix::{Fix, candidates};
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use serde_json::Value;
 
 use crate::facts::ExplainContext;
@@ -62,28 +63,28 @@ fn read_target<'p>(reference: &'p Value, path: String, namespace: &str) -> Optio
     })
 }
 
-/// The finding on a policy that is attached to nothing of ours.
+/// The problem on a policy that is attached to nothing of ours.
 pub(super) fn attached_to_nothing(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     policy: &RawObject,
-) -> Finding {
-    if let Some(finding) = missing_targets(context, subject, policy, "so the policy has no effect").next() {
-        return finding;
+) -> Problem {
+    if let Some(problem) = missing_targets(context, subject, policy, "so the policy has no effect").next() {
+        return problem;
     }
     let cause = "none of its targets is served by this controller, so the policy has no effect";
     catalogue::ATTACHED_TO_NOTHING
-        .found(subject.clone(), cause)
+        .problem(subject.clone(), cause)
         .fix(catalogue::ATTACHED_TO_NOTHING.fix)
 }
 
-/// A finding for each target of `policy` that doesn't exist. Each cause ends with `effect`.
+/// A problem for each target of `policy` that doesn't exist. Each cause ends with `effect`.
 pub(super) fn missing_targets(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     policy: &RawObject,
     effect: &str,
-) -> impl Iterator<Item = Finding> {
+) -> impl Iterator<Item = Problem> {
     let resources = &context.outcome.resources;
     named_targets(policy)
         .into_iter()
@@ -96,7 +97,7 @@ fn missing_target(
     subject: &ReportedObject,
     missing: &NamedTarget<'_>,
     effect: &str,
-) -> Finding {
+) -> Problem {
     let NamedTarget {
         path,
         kind,
@@ -105,8 +106,8 @@ fn missing_target(
     } = missing;
     let names = kind.names();
     let target = missing.describe();
-    let mut finding = catalogue::ATTACHED_TO_NOTHING
-        .found(subject.clone(), format!("there is no {target}, {effect}"))
+    let mut problem = catalogue::ATTACHED_TO_NOTHING
+        .problem(subject.clone(), format!("there is no {target}, {effect}"))
         .at(format!("{path}.name"))
         .fixes(remedy::similar_objects(context, subject, path, names.kind, key));
 
@@ -117,11 +118,11 @@ fn missing_target(
     );
     if let Some(namesake) = namesakes.first() {
         let kind = names.kind;
-        finding = finding.fix(format!(
+        problem = problem.fix(format!(
             "{kind} {namesake} exists, but a policy must be in the same namespace as its target"
         ));
     }
-    finding.fix(format!("create {target}, or refer to an existing target"))
+    problem.fix(format!("create {target}, or refer to an existing target"))
 }
 
 /// Fixes for the first `sectionName` that doesn't exist and is similar to the name of a listener, rule or port.

@@ -1,4 +1,4 @@
-//! Findings for TLS handshakes with a backend that fail, and the BackendTLSPolicy that a backend needs.
+//! Problems for TLS handshakes with a backend that fail, and the BackendTLSPolicy that a backend needs.
 
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::Object as _;
@@ -7,8 +7,9 @@ use gateway_evidence::certificate::Certificate;
 use gateway_evidence::requests::{EndpointProbe, OutcomeGroup};
 use gateway_findings::catalogue::BACKEND_TLS_FAILS;
 use gateway_findings::fix::{self, Fix};
+use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 use gateway_ir::tls::TlsUpstreamConfig;
 use serde_json::{Value, json};
@@ -114,12 +115,12 @@ fn policy(rule: &ServedRule<'_>, backend: &ReportedObject) -> Option<ReportedObj
     None
 }
 
-/// The finding for a backend that closes connections because Envoy has no client certificate for it.
+/// The problem for a backend that closes connections because Envoy has no client certificate for it.
 pub(super) fn lacks_certificate(
     rule: &ServedRule<'_>,
     backend: &RuleBackend<'_>,
     probe: &EndpointProbe,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let settings = backend.setting.tls.as_deref()?;
     if !probe.wants_certificate || !settings.tls.client_certificates.is_empty() {
         return None;
@@ -128,21 +129,21 @@ pub(super) fn lacks_certificate(
     Some(requires_client_certificate(owner, &backend.object.to_string()))
 }
 
-/// The finding on `owner` that the backend `name` rejects Envoy as a client.
-fn requires_client_certificate(owner: ReportedObject, name: &str) -> Finding {
-    BACKEND_TLS_FAILS.found(owner, format!("{name} requires a client certificate that it trusts")).fix(
+/// The problem on `owner` that the backend `name` rejects Envoy as a client.
+fn requires_client_certificate(owner: ReportedObject, name: &str) -> Problem {
+    BACKEND_TLS_FAILS.problem(owner, format!("{name} requires a client certificate that it trusts")).fix(
         "set `spec.tls.backend.clientCertificateRef` of the Gateway, or `spec.backendTLS.clientCertificateRef` of its \
          EnvoyProxy",
     )
 }
 
-/// The finding for a handshake that fails. `certificate` is the one that the backend presents, if the agent saw it.
+/// The problem for a handshake that fails. `certificate` is the one that the backend presents, if the agent saw it.
 pub(super) fn handshake_failure(
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
     certificate: Option<&Certificate>,
-) -> Finding {
+) -> Problem {
     let handshake = FailedHandshake::new(rule, backend, certificate);
     let outcome = &responses.outcome;
     let error = format!("{} {}", outcome.reason, outcome.details)
@@ -172,7 +173,7 @@ pub(super) fn handshake_failure(
     }
 }
 
-/// What is known about a handshake that fails. Each method gives the finding for one cause.
+/// What is known about a handshake that fails. Each method gives the problem for one cause.
 struct FailedHandshake<'a> {
     context: &'a ExplainContext<'a>,
     /// The backend, if the requests failed at a single one.
@@ -215,12 +216,12 @@ impl<'a> FailedHandshake<'a> {
         self.backend?.setting.tls.as_deref()
     }
 
-    fn finding(&self, cause: String) -> Finding {
-        BACKEND_TLS_FAILS.found(self.owner.clone(), cause)
+    fn problem(&self, cause: String) -> Problem {
+        BACKEND_TLS_FAILS.problem(self.owner.clone(), cause)
     }
 
-    fn plain_backend(&self) -> Finding {
-        self.finding(format!(
+    fn plain_backend(&self) -> Problem {
+        self.problem(format!(
             "{} speaks plain HTTP, and Envoy connects with TLS",
             self.backend_name
         ))
@@ -230,16 +231,16 @@ impl<'a> FailedHandshake<'a> {
         ))
     }
 
-    fn expired_certificate(&self) -> Finding {
+    fn expired_certificate(&self) -> Problem {
         let mut cause = format!("the certificate of {} expired", self.backend_name);
         if let Some(certificate) = self.certificate {
             cause = format!("{cause} on {}", certificate.not_after);
         }
-        self.finding(cause)
+        self.problem(cause)
             .fix("renew the backend's certificate, and reload the backend")
     }
 
-    fn wrong_name(&self) -> Finding {
+    fn wrong_name(&self) -> Problem {
         // Envoy verifies `subjectAltNames` if they are set, and else the server name.
         let has_alt_names = self.settings().is_some_and(|tls| !tls.subject_alt_names.is_empty());
         let field = if has_alt_names {
@@ -253,24 +254,24 @@ impl<'a> FailedHandshake<'a> {
             _ => format!("a name in {path}"),
         };
 
-        let mut finding = self.finding(format!(
+        let mut problem = self.problem(format!(
             "the certificate of {} isn't valid for {expected}",
             self.backend_name
         ));
         if let Some(certificate) = self.certificate {
-            finding.cause = format!("{}; it is for {}", finding.cause, list(&certificate.names, "and"));
+            problem.cause = format!("{}; it is for {}", problem.cause, list(&certificate.names, "and"));
             if !has_alt_names && let Some(backend) = self.backend {
-                finding = finding.fix(Fix::set(&self.owner, &path, hostname(certificate, &backend.object)));
+                problem = problem.fix(Fix::set(&self.owner, &path, hostname(certificate, &backend.object)));
             }
         }
-        finding
+        problem
             .fix(format!(
                 "make `{path}` and the names (SANs) of the backend's certificate agree"
             ))
             .at(path)
     }
 
-    fn untrusted_issuer(&self) -> Finding {
+    fn untrusted_issuer(&self) -> Problem {
         let Self {
             backend_name,
             owner,
@@ -285,35 +286,35 @@ impl<'a> FailedHandshake<'a> {
             references_path.clone()
         };
 
-        let mut finding = self.finding(format!(
+        let mut problem = self.problem(format!(
             "the certificate of {backend_name} isn't signed by a CA that {owner} trusts"
         ));
         if let Some(certificate) = self.certificate {
-            finding.cause = format!("{}; its issuer is {}", finding.cause, certificate.issuer);
+            problem.cause = format!("{}; its issuer is {}", problem.cause, certificate.issuer);
             if let Some(ca) = ca_reference(self.context, &owner.namespace, certificate) {
                 let mut changes = Vec::new();
                 if uses_system_cas {
                     changes.push(fix::remove(&path));
                 }
                 changes.push(fix::set(&references_path, ca));
-                finding = finding.fix(Fix::patch(owner, changes));
+                problem = problem.fix(Fix::patch(owner, changes));
             }
         }
         let advice =
             format!("put the issuer's certificate into a ConfigMap as `ca.crt`, and name it in `{references_path}`");
-        finding.fix(advice).at(path)
+        problem.fix(advice).at(path)
     }
 
-    fn no_common_parameters(&self) -> Finding {
+    fn no_common_parameters(&self) -> Problem {
         let name = &self.backend_name;
         let cause =
             format!("{name} and Envoy have no TLS version or cipher in common, or it requires a client certificate");
-        self.finding(cause)
+        self.problem(cause)
             .fix("set `spec.backendTLS.maxVersion: \"1.3\"` or `ciphers` in the Gateway's EnvoyProxy")
     }
 
-    fn other_failure(&self) -> Finding {
-        self.finding(format!("the TLS handshake with {} fails", self.backend_name))
+    fn other_failure(&self) -> Problem {
+        self.problem(format!("the TLS handshake with {} fails", self.backend_name))
             .fix("read the backend's log; Envoy's own error is in the evidence")
     }
 }

@@ -1,11 +1,12 @@
-//! Findings for requests that fail at a backend: its own errors, connections, protocols and health.
+//! Problems for requests that fail at a backend: its own errors, connections, protocols and health.
 
 use gateway_api::raw_object::RawKind;
 use gateway_evidence::cause::Cause;
 use gateway_evidence::requests::{EndpointProbe, OutcomeGroup, RequestOutcome};
 use gateway_findings::catalogue::{self, FindingType};
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::shell::ShellCommand;
 use gateway_findings::words::list;
 use gateway_ir::destination::{AppProtocol, DestinationEndpoint, DestinationSetting};
@@ -23,18 +24,18 @@ pub(super) const READ_PROXY_LOG: &str = "read the proxy's log: kubectl gateway l
 /// Parts of the response code details of the resets that a backend causes.
 const BACKEND_RESET_REASONS: [&str; 4] = ["connection_termination", "remote_re", "protocol_error", "http2."];
 
-/// A finding that says what the backend `does`. It is on the backend, or on the Route if the requests failed at
+/// A problem that says what the backend `does`. It is on the backend, or on the Route if the requests failed at
 /// several.
-pub(super) fn backend_finding(
+pub(super) fn backend_problem(
     definition: FindingType,
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
     does: &str,
-) -> Finding {
+) -> Problem {
     match backend {
-        Some(backend) => definition.found(backend.object.clone(), format!("{} {does}", backend.object)),
+        Some(backend) => definition.problem(backend.object.clone(), format!("{} {does}", backend.object)),
         None => definition
-            .found(rule.subject(), format!("a backend {does}"))
+            .problem(rule.subject(), format!("a backend {does}"))
             .at(rule.path("backendRefs")),
     }
 }
@@ -84,24 +85,24 @@ fn host_of(address: &str) -> Option<&str> {
 }
 
 /// Adds the pods behind `responses`, and how to read their log.
-fn with_log(finding: Finding, context: &ExplainContext<'_>, responses: &OutcomeGroup) -> Finding {
-    let pods = pods(context, &finding.object, &responses.endpoints);
+fn with_log(problem: Problem, context: &ExplainContext<'_>, responses: &OutcomeGroup) -> Problem {
+    let pods = pods(context, &problem.object, &responses.endpoints);
     let Some(pod) = pods.first() else {
-        return finding.fix("read the application's log");
+        return problem.fix("read the application's log");
     };
     let logs = ShellCommand::new("kubectl logs")
         .argument(pod)
-        .namespace(&finding.object.namespace);
+        .namespace(&problem.object.namespace);
     let fix = format!("read the application's log: {logs}");
-    finding.fact("pods", list(&pods, "and")).fix(fix)
+    problem.fact("pods", list(&pods, "and")).fix(fix)
 }
 
-/// The finding for a backend that responds with an error status.
+/// The problem for a backend that responds with an error status.
 pub(super) fn application_error(
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
-) -> Finding {
+) -> Problem {
     let definition = if responses.cause() == Cause::GrpcError {
         catalogue::GRPC_ERROR
     } else {
@@ -109,28 +110,28 @@ pub(super) fn application_error(
     };
     let status = stages::status(&responses.outcome);
     let does = format!("itself responds with {status}; the gateway works");
-    let finding = backend_finding(definition, rule, backend, &does);
-    with_log(finding, rule.context, responses)
+    let problem = backend_problem(definition, rule, backend, &does);
+    with_log(problem, rule.context, responses)
 }
 
-/// The finding for a backend whose errors `responseOverride` turns into another status.
+/// The problem for a backend whose errors `responseOverride` turns into another status.
 pub(super) fn hidden_errors(
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
-) -> Finding {
+) -> Problem {
     let does = "itself responds with 5xx, which `responseOverride` hides";
-    let finding = backend_finding(catalogue::BACKEND_ERROR, rule, backend, does);
-    with_log(finding, rule.context, responses)
+    let problem = backend_problem(catalogue::BACKEND_ERROR, rule, backend, does);
+    with_log(problem, rule.context, responses)
 }
 
-/// The finding for requests that get no connection to a backend, with the connect timeout if that is what ended them.
+/// The problem for requests that get no connection to a backend, with the connect timeout if that is what ended them.
 pub(super) fn connect_failure(
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
-) -> Finding {
-    let finding = unreachable(
+) -> Problem {
+    let problem = unreachable(
         rule.context,
         rule.subject(),
         &rule.path("backendRefs"),
@@ -138,13 +139,13 @@ pub(super) fn connect_failure(
         responses,
     );
     if !is_connect_timeout(&responses.outcome) {
-        return finding;
+        return problem;
     }
     let timeout = match rule.setting(RawKind::BackendTrafficPolicy, "spec.timeout.tcp.connectTimeout") {
         Some(setting) => format!("{} in {} of {}", setting.value_text(), setting.path, setting.object),
         None => "10s, the default".to_owned(),
     };
-    finding.fact("connect timeout", timeout)
+    problem.fact("connect timeout", timeout)
 }
 
 fn is_connect_timeout(outcome: &RequestOutcome) -> bool {
@@ -200,7 +201,7 @@ impl ConnectFailure {
     }
 }
 
-/// The finding for a backend that Envoy gets no connection to. Without a single backend, it is on `route`, at the field
+/// The problem for a backend that Envoy gets no connection to. Without a single backend, it is on `route`, at the field
 /// `references_path`.
 pub(super) fn unreachable(
     context: &ExplainContext<'_>,
@@ -208,7 +209,7 @@ pub(super) fn unreachable(
     references_path: &str,
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
-) -> Finding {
+) -> Problem {
     let endpoints = list(&responses.endpoints, "and");
     let failure = ConnectFailure::of(&responses.outcome);
     let does = failure.describe(&endpoints, &responses.outcome);
@@ -216,18 +217,18 @@ pub(super) fn unreachable(
     let Some(backend) = backend else {
         let cause = format!("a backend {does}");
         return catalogue::NO_CONNECTION
-            .found(route, cause)
+            .problem(route, cause)
             .at(references_path)
             .fix(advice);
     };
 
     let object = &backend.object;
-    let mut finding = catalogue::NO_CONNECTION.found(object.clone(), format!("{object} {does}"));
+    let mut problem = catalogue::NO_CONNECTION.problem(object.clone(), format!("{object} {does}"));
     if failure != ConnectFailure::Unknown
         && let Some((path, name)) = dns_name(backend)
     {
-        finding.cause = format!("{}, which {name} resolves to in DNS", finding.cause);
-        return finding
+        problem.cause = format!("{}, which {name} resolves to in DNS", problem.cause);
+        return problem
             .at(path)
             .fix(format!("check the DNS record of {name}"))
             .fix(advice);
@@ -235,41 +236,41 @@ pub(super) fn unreachable(
     if failure == ConnectFailure::Refused
         && let Some(path) = backend.address_path()
     {
-        let finding = finding
+        let problem = problem
             .fix(format!("{advice}, or correct `{path}` of {object}"))
             .at(path);
-        return with_log(finding, context, responses);
+        return with_log(problem, context, responses);
     }
-    finding.fix(advice)
+    problem.fix(advice)
 }
 
-/// The finding for a backend that expects TLS and gets plain HTTP.
+/// The problem for a backend that expects TLS and gets plain HTTP.
 pub(super) fn expects_tls(
     rule: &ServedRule<'_>,
     backend: &RuleBackend<'_>,
     responses: &OutcomeGroup,
-) -> Option<Finding> {
+) -> Option<Problem> {
     if backend.setting.tls.is_some() {
         return None;
     }
     let certificate = probe(rule.context, &responses.endpoints)?.certificate.as_ref()?;
     let names = list(&certificate.names, "and");
-    let finding = wrong_protocol(rule, backend, "speaks TLS, and Envoy sends it plain HTTP")
+    let problem = wrong_protocol(rule, backend, "speaks TLS, and Envoy sends it plain HTTP")
         .fact("certificate", format!("for {names}, issued by {}", certificate.issuer))
         .fix(backend_tls::create_policy_fix(rule.context, backend, certificate));
-    Some(finding)
+    Some(problem)
 }
 
-fn wrong_protocol(rule: &ServedRule<'_>, backend: &RuleBackend<'_>, does: &str) -> Finding {
-    backend_finding(catalogue::WRONG_PROTOCOL, rule, Some(backend), does)
+fn wrong_protocol(rule: &ServedRule<'_>, backend: &RuleBackend<'_>, does: &str) -> Problem {
+    backend_problem(catalogue::WRONG_PROTOCOL, rule, Some(backend), does)
 }
 
-/// The finding for a backend that speaks HTTP without the PROXY header that Envoy sends it.
+/// The problem for a backend that speaks HTTP without the PROXY header that Envoy sends it.
 pub(super) fn rejects_proxy_header(
     rule: &ServedRule<'_>,
     backend: &RuleBackend<'_>,
     responses: &OutcomeGroup,
-) -> Option<Finding> {
+) -> Option<Problem> {
     if !probe(rule.context, &responses.endpoints)?.http1 {
         return None;
     }
@@ -278,16 +279,16 @@ pub(super) fn rejects_proxy_header(
         "Envoy sends a PROXY protocol header, and {} doesn't expect one",
         backend.object
     );
-    let finding = catalogue::WRONG_PROTOCOL
-        .found(setting.object.clone(), cause)
+    let problem = catalogue::WRONG_PROTOCOL
+        .problem(setting.object.clone(), cause)
         .fix(Fix::remove(&setting.object, &setting.path))
         .fix("enable the PROXY protocol in the backend")
         .at(setting.path);
-    Some(finding)
+    Some(problem)
 }
 
-/// The finding for a backend whose endpoint is the listener that the rule is attached to.
-pub(super) fn routing_loop(rule: &ServedRule<'_>) -> Option<Finding> {
+/// The problem for a backend whose endpoint is the listener that the rule is attached to.
+pub(super) fn routing_loop(rule: &ServedRule<'_>) -> Option<Problem> {
     // A rewritten request may be meant for another Route.
     if rule.ir.url_rewrite.is_some() {
         return None;
@@ -307,8 +308,8 @@ pub(super) fn routing_loop(rule: &ServedRule<'_>) -> Option<Finding> {
     let looping = settings.find(|setting| setting.endpoints.iter().any(is_the_listener))?;
     let backend = RuleBackend::from_setting(rule.context, looping)?;
     let does = "leads back to the Gateway's own listener, so requests loop";
-    let finding = backend_finding(catalogue::ENVOY_ERROR, rule, Some(&backend), does);
-    Some(finding.fix(format!("give {} the application's address and port", backend.object)))
+    let problem = backend_problem(catalogue::ENVOY_ERROR, rule, Some(&backend), does);
+    Some(problem.fix(format!("give {} the application's address and port", backend.object)))
 }
 
 /// The field that makes Envoy use HTTP/2 for a backend.
@@ -348,57 +349,57 @@ fn retry_on_reset(rule: &ServedRule<'_>) -> Option<Fix> {
     )
 }
 
-/// The finding for a backend that closes the connection during a long response, which the client may have held up.
-pub(super) fn cut_long_response(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Finding {
+/// The problem for a backend that closes the connection during a long response, which the client may have held up.
+pub(super) fn cut_long_response(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Problem {
     let does = "closes the connection before a long response is complete, as servers also do if a client stops reading";
     let backend = rule.backend(responses);
-    let finding = backend_finding(catalogue::BACKEND_RESETS, rule, backend.as_ref(), does);
-    with_log(finding, rule.context, responses)
+    let problem = backend_problem(catalogue::BACKEND_RESETS, rule, backend.as_ref(), does);
+    with_log(problem, rule.context, responses)
 }
 
-/// The finding for a backend that resets requests. `is_partial` means that others succeed.
+/// The problem for a backend that resets requests. `is_partial` means that others succeed.
 pub(super) fn reset(
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
     is_partial: bool,
-) -> Finding {
+) -> Problem {
     let outcome = &responses.outcome;
     let is_known = BACKEND_RESET_REASONS.iter().any(|part| outcome.details.contains(part));
     if !is_known && !is_protocol_error(outcome) && !outcome.details.is_empty() {
         let does = format!("gets requests that end with a reset: {}", outcome.details);
-        return backend_finding(catalogue::BACKEND_RESETS, rule, backend, &does).fix(READ_PROXY_LOG);
+        return backend_problem(catalogue::BACKEND_RESETS, rule, backend, &does).fix(READ_PROXY_LOG);
     }
 
     let probe = probe(rule.context, &responses.endpoints);
     let speaks_http1 = probe.is_some_and(|probe| probe.http1);
     let does = describe_reset(outcome, speaks_http1, backend.is_some_and(gets_http2));
-    let finding = backend_finding(catalogue::BACKEND_RESETS, rule, backend, does);
-    let finding = with_log(finding, rule.context, responses);
+    let problem = backend_problem(catalogue::BACKEND_RESETS, rule, backend, does);
+    let problem = with_log(problem, rule.context, responses);
 
     // A few clean resets are most likely of reused connections that the backend has just closed.
     if is_partial && !is_protocol_error(outcome) && !outcome.is_cut() && !outcome.is_upgrade {
-        return finding.fixes(retry_on_reset(rule)).fix(
+        return problem.fixes(retry_on_reset(rule)).fix(
             "if it closes idle or long-used connections, set `timeout.http.connectionIdleTimeout` or \
              `circuitBreaker.maxRequestsPerConnection` of a BackendTrafficPolicy below its limits",
         );
     }
 
     // Otherwise the backend may speak another protocol.
-    let Some(backend) = backend else { return finding };
+    let Some(backend) = backend else { return problem };
     let Some(http2) = http2_field(backend) else {
-        return finding;
+        return problem;
     };
     if let Some(mismatch) = protocol_mismatch(rule, backend, responses, &http2) {
         return mismatch;
     }
     if backend.setting.tls.is_some() || gets_http2(backend) || speaks_http1 {
-        return finding;
+        return problem;
     }
 
     // The agent can't reach the endpoint, or doesn't recognize its protocol.
     let use_http2 = Fix::set(&backend.object, &http2.path, http2.h2c_value).with("if it speaks HTTP/2 or gRPC");
-    finding
+    problem
         .fix(format!(
             "if it speaks TLS, add a BackendTLSPolicy for {}",
             backend.object
@@ -430,15 +431,15 @@ fn describe_reset(outcome: &RequestOutcome, speaks_http1: bool, gets_http2: bool
     }
 }
 
-/// The finding for a backend that resets requests because Envoy uses a protocol that it doesn't speak.
+/// The problem for a backend that resets requests because Envoy uses a protocol that it doesn't speak.
 fn protocol_mismatch(
     rule: &ServedRule<'_>,
     backend: &RuleBackend<'_>,
     responses: &OutcomeGroup,
     http2: &Http2Field,
-) -> Option<Finding> {
-    if let Some(finding) = expects_tls(rule, backend, responses) {
-        return Some(finding);
+) -> Option<Problem> {
+    if let Some(problem) = expects_tls(rule, backend, responses) {
+        return Some(problem);
     }
     let path = &http2.path;
     let is_http2_configured = value_at(&backend.manifest, path).is_some();
@@ -478,8 +479,8 @@ fn protocol_mismatch(
     None
 }
 
-/// The finding for a backend without a healthy endpoint. `endpoints` is how many Envoy has, if that is known.
-pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting], endpoints: Option<usize>) -> Finding {
+/// The problem for a backend without a healthy endpoint. `endpoints` is how many Envoy has, if that is known.
+pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting], endpoints: Option<usize>) -> Problem {
     let active_check = health_check_setting(rule, "active");
     let passive_check = health_check_setting(rule, "passive");
     let backends: Vec<RuleBackend<'_>> = settings
@@ -492,15 +493,15 @@ pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting],
         Some(number) => number == 0,
         None => active_check.is_none() && passive_check.is_none(),
     };
-    if has_no_endpoint && let Some(finding) = backends.iter().find_map(unresolved) {
-        return finding;
+    if has_no_endpoint && let Some(problem) = backends.iter().find_map(unresolved) {
+        return problem;
     }
 
     let definition = catalogue::NO_HEALTHY_ENDPOINT;
     let names = list(backends.iter().map(|backend| backend.object.to_string()), "and");
     if has_only_unready_endpoints(settings) {
-        let finding = definition.found(rule.subject(), format!("no endpoint of {names} is ready"));
-        finding.fix(format!("check why no pod of {names} is ready"))
+        let problem = definition.problem(rule.subject(), format!("no endpoint of {names} is ready"));
+        problem.fix(format!("check why no pod of {names} is ready"))
     } else if let Some(check) = active_check {
         failed_health_check(rule, settings, check, &names)
     } else if let Some(check) = passive_check {
@@ -508,11 +509,11 @@ pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting],
     } else if rule.ir.is_dynamic_resolver() {
         let cause = "the hosts of the requests don't resolve in DNS, or resolve to blocked addresses";
         definition
-            .found(rule.subject(), cause)
+            .problem(rule.subject(), cause)
             .fix("check the Host header of the requests")
     } else {
         definition
-            .found(rule.subject(), format!("Envoy has no endpoint for {names}"))
+            .problem(rule.subject(), format!("Envoy has no endpoint for {names}"))
             .fix(definition.fix)
     }
 }
@@ -528,13 +529,13 @@ fn has_only_unready_endpoints(settings: &[&DestinationSetting]) -> bool {
     endpoints.peek().is_some() && endpoints.all(|endpoint| endpoint.draining)
 }
 
-/// The finding for an active health `check` that fails at every endpoint of the backends with these `names`.
+/// The problem for an active health `check` that fails at every endpoint of the backends with these `names`.
 fn failed_health_check(
     rule: &ServedRule<'_>,
     settings: &[&DestinationSetting],
     check: Setting,
     names: &str,
-) -> Finding {
+) -> Problem {
     let (description, path) = match health_check_setting(rule, "active.http.path") {
         Some(http_path) => (
             format!("the health check of {}", http_path.value_text()),
@@ -558,16 +559,16 @@ fn failed_health_check(
         check.object
     );
     catalogue::NO_HEALTHY_ENDPOINT
-        .found(check.object, cause)
+        .problem(check.object, cause)
         .at(path)
         .fix(fix)
 }
 
-/// The finding for a passive health `check` that has ejected every endpoint of the backends with these `names`.
-fn ejected_endpoints(check: Setting, names: &str) -> Finding {
+/// The problem for a passive health `check` that has ejected every endpoint of the backends with these `names`.
+fn ejected_endpoints(check: Setting, names: &str) -> Problem {
     let Setting { object, path, value: _ } = check;
     catalogue::NO_HEALTHY_ENDPOINT
-        .found(
+        .problem(
             object,
             format!("outlier detection has ejected every endpoint of {names} after errors"),
         )
@@ -589,12 +590,12 @@ fn dns_name<'b>(backend: &'b RuleBackend<'_>) -> Option<(String, &'b str)> {
     None
 }
 
-/// The finding for a Backend whose DNS name doesn't resolve, if it has one.
-pub(super) fn unresolved(backend: &RuleBackend<'_>) -> Option<Finding> {
+/// The problem for a Backend whose DNS name doesn't resolve, if it has one.
+pub(super) fn unresolved(backend: &RuleBackend<'_>) -> Option<Problem> {
     let object = &backend.object;
     let (path, name) = dns_name(backend)?;
-    let finding = catalogue::NO_HEALTHY_ENDPOINT
-        .found(
+    let problem = catalogue::NO_HEALTHY_ENDPOINT
+        .problem(
             object.clone(),
             format!("the DNS name {name} of {object} doesn't resolve"),
         )
@@ -602,5 +603,5 @@ pub(super) fn unresolved(backend: &RuleBackend<'_>) -> Option<Finding> {
             "correct `{path}`, or create the DNS record; use the full name of a Service"
         ))
         .at(path);
-    Some(finding)
+    Some(problem)
 }

@@ -1,4 +1,4 @@
-//! The findings that need no request: backends without a healthy endpoint, and services that are down.
+//! The problems that need no request: backends without a healthy endpoint, and services that are down.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,7 +6,8 @@ use std::sync::Arc;
 use gateway_evidence::cause::Cause;
 use gateway_evidence::live::AdminFacts;
 use gateway_evidence::requests::{RuleId, RuleRequests, TrafficHealth};
-use gateway_findings::report::{Finding, Severity};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::Severity;
 use gateway_ir::destination::{BackendCluster, DestinationSetting};
 use gateway_translate::decision::RouteFragment;
 use gateway_translate::engine::assembly::RouteId;
@@ -16,25 +17,25 @@ use super::{backends, services};
 use crate::facts::ExplainContext;
 use crate::facts::localities::panic_threshold_in;
 use crate::facts::provenance::clusters;
-use crate::facts::traffic::RuleFinding;
+use crate::facts::traffic::RuleProblem;
 use crate::layers::endpoints::dead_endpoints;
 
-/// The findings of the rules that use a cluster that is down, once for each proxy and Envoy route.
-pub(super) fn findings(context: &ExplainContext<'_>) -> Vec<(RouteId, RuleFinding)> {
-    let mut findings = Vec::new();
+/// The problems of the rules that use a cluster that is down, once for each proxy and Envoy route.
+pub(super) fn problems(context: &ExplainContext<'_>) -> Vec<(RouteId, RuleProblem)> {
+    let mut problems = Vec::new();
     for affected in rules_with_down_clusters(context) {
         let route = RouteId {
             kind: affected.rule.route.kind,
             key: affected.rule.route.key.clone(),
         };
         for (cluster, endpoints) in unhealthy_clusters(affected.admin, &affected.rule) {
-            findings.push((route.clone(), affected.unhealthy_backend_finding(&cluster, endpoints)));
+            problems.push((route.clone(), affected.unhealthy_backend_problem(&cluster, endpoints)));
         }
-        for rule_finding in affected.down_service_findings() {
-            findings.push((route.clone(), rule_finding));
+        for rule_problem in affected.down_service_problems() {
+            problems.push((route.clone(), rule_problem));
         }
     }
-    findings
+    problems
 }
 
 /// How many endpoints `cluster` has at the first proxy that has it.
@@ -172,11 +173,11 @@ pub(super) fn without_healthy_endpoints<'f>(
 }
 
 impl RuleAtProxy<'_> {
-    /// The finding for the backends in `cluster`, none of whose `endpoints` is healthy.
-    fn unhealthy_backend_finding(&self, cluster: &str, endpoints: usize) -> RuleFinding {
+    /// The problem for the backends in `cluster`, none of whose `endpoints` is healthy.
+    fn unhealthy_backend_problem(&self, cluster: &str, endpoints: usize) -> RuleProblem {
         let context = self.rule.context;
         let settings = in_cluster(&self.rule, cluster);
-        let mut finding = backends::unhealthy(&self.rule, &settings, Some(endpoints));
+        let mut problem = backends::unhealthy(&self.rule, &settings, Some(endpoints));
 
         let threshold = context
             .table(self.ir_key)
@@ -186,19 +187,19 @@ impl RuleAtProxy<'_> {
         if is_in_panic_mode {
             let effect =
                 "Envoy sends requests to the unhealthy endpoints anyway, unless `healthCheck.panicThreshold` is 0";
-            finding = finding.fact("panic mode", effect);
+            problem = problem.fact("panic mode", effect);
         }
 
         let backend = settings
             .first()
             .and_then(|setting| RuleBackend::from_setting(context, setting));
         let has_other_backends = settings.len() < self.rule.settings().len();
-        self.rule_finding(finding, backend, is_in_panic_mode || has_other_backends)
+        self.rule_problem(problem, backend, is_in_panic_mode || has_other_backends)
     }
 
-    /// A finding for each service of the rule that is down.
-    fn down_service_findings(&self) -> Vec<RuleFinding> {
-        let mut findings = Vec::new();
+    /// A problem for each service of the rule that is down.
+    fn down_service_problems(&self) -> Vec<RuleProblem> {
+        let mut problems = Vec::new();
         for service in services::for_route(self.rule.ir) {
             if !is_down(self.admin, &service.cluster) {
                 continue;
@@ -210,12 +211,12 @@ impl RuleAtProxy<'_> {
                 || service.cause == Some(Cause::Jwks)
                 || !self.rule.context.has_request_log(self.ir_key);
             if is_current {
-                let finding = service.unavailable(&self.rule, count.total == 0);
+                let problem = service.unavailable(&self.rule, count.total == 0);
                 let may_pass = matches!(service.cause, None | Some(Cause::Jwks | Cause::Oidc));
-                findings.push(self.rule_finding(finding, service.backend(&self.rule), may_pass));
+                problems.push(self.rule_problem(problem, service.backend(&self.rule), may_pass));
             }
         }
-        findings
+        problems
     }
 
     /// The rule's requests, if it has any recent ones.
@@ -228,22 +229,22 @@ impl RuleAtProxy<'_> {
         (requests.total() > 0).then_some(requests)
     }
 
-    /// `finding` about `backend`. It is only a warning if requests `may_pass` nevertheless, or are seen to.
-    fn rule_finding(&self, mut finding: Finding, backend: Option<RuleBackend<'_>>, may_pass: bool) -> RuleFinding {
+    /// `problem` about `backend`. It is only a warning if requests `may_pass` nevertheless, or are seen to.
+    fn rule_problem(&self, mut problem: Problem, backend: Option<RuleBackend<'_>>, may_pass: bool) -> RuleProblem {
         // With few healthy endpoints Envoy uses all of them, and it caches a JWKS, so requests may still succeed.
         let requests_succeed = self
             .recent_requests()
             .is_some_and(|requests| requests.answered() > 0 && requests.health() != TrafficHealth::Failing);
         if may_pass || requests_succeed {
-            finding.severity = Severity::Warning;
+            problem.severity = Severity::Warning;
         }
-        RuleFinding {
+        RuleProblem {
             ir_key: Arc::clone(self.ir_key),
             rule: self.rule.index,
             backend: backend.map(|backend| backend.object),
             status: None,
-            stops_rule: finding.severity == Severity::Error,
-            finding,
+            stops_rule: problem.severity == Severity::Error,
+            problem,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The finding for single endpoints that fail while the others work, also if retries hide that from clients.
+//! The problem for single endpoints that fail while the others work, also if retries hide that from clients.
 
 use gateway_api::raw_object::RawKind::BackendTrafficPolicy;
 use gateway_evidence::health::{NEARLY_ALL_PERCENT, is_at_least_percent};
@@ -7,7 +7,8 @@ use gateway_evidence::questions::FailureVerdict;
 use gateway_evidence::requests::{EndpointAttempts, MIN_STREAK, OutcomeGroup, RuleRequests, WINDOW_SECONDS};
 use gateway_findings::catalogue::ENDPOINT_FAILS;
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 use serde_json::json;
 
@@ -88,13 +89,13 @@ fn endpoint_count(rule: &ServedRule<'_>, admin: &AdminFacts) -> usize {
         .sum()
 }
 
-/// The finding, with the backend that it is about.
-pub(super) fn finding<'f>(
+/// The problem, with the backend that it is about.
+pub(super) fn problem<'f>(
     rule: &ServedRule<'f>,
     traffic: &RuleTraffic<'_>,
     failures: FailureVerdict,
     admins: &[&AdminFacts],
-) -> Option<(Finding, Option<RuleBackend<'f>>)> {
+) -> Option<(Problem, Option<RuleBackend<'f>>)> {
     let requests = traffic.requests;
     let mut failing = failing(rule, requests, failures, admins);
     failing.retain(|(address, _)| traffic.has_endpoint(address));
@@ -112,10 +113,10 @@ pub(super) fn finding<'f>(
         _ => admins.first().map_or(0, |admin| endpoint_count(rule, admin)),
     };
 
-    // The finding for the requests' own cause names a backend that fails as a whole.
+    // The problem for the requests' own cause names a backend that fails as a whole.
     let is_hidden_by_retries = requests.failed() < requests.retried;
     if addresses.is_empty() || (addresses.len() >= total && !is_hidden_by_retries) {
-        return Some((frequent_retries_finding(object, requests)?, backend));
+        return Some((frequent_retries_problem(object, requests)?, backend));
     }
 
     let mut cause = describe_failing(&object, &addresses, total, failed_attempts.iter().sum());
@@ -124,21 +125,21 @@ pub(super) fn finding<'f>(
     }
     let pods = pods(rule.context, &object, &addresses);
     let fix = format!("fix {}, or remove it from {object}", list(&addresses, "and"));
-    let mut finding = ENDPOINT_FAILS
-        .found(object, cause)
+    let mut problem = ENDPOINT_FAILS
+        .problem(object, cause)
         .fix(fix)
         .fixes(outlier_detection_fix(rule));
     if !pods.is_empty() {
-        finding = finding.fact("pods", list(&pods, "and"));
+        problem = problem.fact("pods", list(&pods, "and"));
     }
     if let Some(onset) = failures.onset {
-        finding = traffic.with_onset(finding, onset * 1000);
+        problem = traffic.with_onset(problem, onset * 1000);
     }
-    Some((finding, backend))
+    Some((problem, backend))
 }
 
-/// The finding on `object` if a notable share of `requests` needed a retry.
-fn frequent_retries_finding(object: ReportedObject, requests: &RuleRequests) -> Option<Finding> {
+/// The problem on `object` if a notable share of `requests` needed a retry.
+fn frequent_retries_problem(object: ReportedObject, requests: &RuleRequests) -> Option<Problem> {
     let is_notable = requests.retried >= MIN_STREAK as u64
         && is_at_least_percent(requests.retried, requests.answered(), NOTABLE_RETRY_PERCENT);
     // The count doesn't say whether the retries came before a change that may have ended them.
@@ -147,7 +148,7 @@ fn frequent_retries_finding(object: ReportedObject, requests: &RuleRequests) -> 
         return None;
     }
     let cause = format!("retries hide failed attempts: {}", describe_retries(requests));
-    Some(ENDPOINT_FAILS.found(object, cause).fix("read the application's log"))
+    Some(ENDPOINT_FAILS.problem(object, cause).fix("read the application's log"))
 }
 
 fn describe_retries(requests: &RuleRequests) -> String {

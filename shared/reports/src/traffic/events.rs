@@ -2,7 +2,8 @@
 
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::history::{EventDetail, HistoryEvent, TrafficHistory};
-use gateway_findings::report::{Fact, Finding};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::Fact;
 use gateway_findings::words::{count, list};
 use gateway_translate::engine::assembly::RouteId;
 
@@ -10,7 +11,7 @@ use crate::facts::ExplainContext;
 
 /// How long before the onset of a problem a change may have caused it, in milliseconds.
 const SHORTLY_BEFORE: u64 = 10 * 60 * 1000;
-/// The most changes that a finding lists.
+/// The most changes that a problem lists.
 const LISTED_CHANGES: usize = 3;
 
 fn history<'c>(context: &ExplainContext<'c>) -> Option<&'c TrafficHistory> {
@@ -81,14 +82,14 @@ fn endpoint_changes(added: usize, removed: usize) -> String {
     }
 }
 
-/// `finding`, with the time when it began and the last few of `events` shortly before that. Both are in milliseconds
+/// `problem`, with the time when it began and the last few of `events` shortly before that. Both are in milliseconds
 /// since 1970.
 pub fn with_onset(
-    mut finding: Finding,
+    mut problem: Problem,
     context: &ExplainContext<'_>,
     events: &[&HistoryEvent],
     onset_milliseconds: u64,
-) -> Finding {
+) -> Problem {
     let earliest = onset_milliseconds.saturating_sub(SHORTLY_BEFORE);
     let latest = onset_milliseconds.saturating_add(uncertainty(context, onset_milliseconds));
     let mut before = events.to_vec();
@@ -96,13 +97,13 @@ pub fn with_onset(
     before.sort_by_key(|event| event.at);
 
     for event in before.iter().skip(before.len().saturating_sub(LISTED_CHANGES)) {
-        finding.evidence.push(Fact {
+        problem.evidence.push(Fact {
             at: timestamp(event.at),
             ..Fact::new("changed", describe(context, event))
         });
     }
-    finding.since = timestamp(onset_milliseconds);
-    finding
+    problem.since = timestamp(onset_milliseconds);
+    problem
 }
 
 /// How many milliseconds after `onset` the problem may really have begun. An onset from the history is the start of an
@@ -158,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_finding_lists_the_changes_shortly_before_its_onset_or_within_its_first_interval() {
+    fn a_problem_lists_the_changes_shortly_before_its_onset_or_within_its_first_interval() {
         let onset = NOW - 20_000;
         let events = vec![
             change(onset - SHORTLY_BEFORE - 1, "old"),
@@ -179,10 +180,10 @@ mod tests {
         let context = ExplainContext::new(&outcome, &sources, Some(&live));
         assert!(for_fleet(&context, "infra/other").is_empty());
 
-        let slower = SLOWER.found(checkout_route(), "slow");
-        let finding = with_onset(slower, &context, &for_fleet(&context, "infra/edge"), onset);
-        let times: Vec<_> = finding.evidence.iter().map(|fact| fact.at).collect();
+        let slower = SLOWER.problem(checkout_route(), "slow");
+        let problem = with_onset(slower, &context, &for_fleet(&context, "infra/edge"), onset);
+        let times: Vec<_> = problem.evidence.iter().map(|fact| fact.at).collect();
         assert_eq!(times, [timestamp(onset - 60_000), timestamp(onset + 2_000)]);
-        assert_eq!(finding.since, timestamp(onset));
+        assert_eq!(problem.since, timestamp(onset));
     }
 }

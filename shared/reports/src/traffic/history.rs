@@ -10,7 +10,8 @@ use gateway_evidence::live::AdminFacts;
 use gateway_evidence::questions::{OutcomeConcern, OutcomeSymptom, describe_percent, is_same_outcome};
 use gateway_evidence::requests::{ObjectChange, OutcomeGroup, RuleId, RuleRequests};
 use gateway_findings::catalogue::NOT_RECOVERED;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::age;
 use gateway_translate::engine::assembly::RouteId;
 
@@ -47,9 +48,9 @@ pub(super) fn onset_of(context: &ExplainContext<'_>, responses: &OutcomeGroup, i
 }
 
 /// Adds the share that `responses` had before they rose, if they did.
-pub(super) fn with_earlier_share(mut finding: Finding, responses: &OutcomeGroup, concern: &OutcomeConcern) -> Finding {
+pub(super) fn with_earlier_share(mut problem: Problem, responses: &OutcomeGroup, concern: &OutcomeConcern) -> Problem {
     let OutcomeSymptom::Rose(rise) = &concern.symptom else {
-        return finding;
+        return problem;
     };
     let mut earlier = 0;
     for (key, count) in &rise.before.others {
@@ -58,19 +59,19 @@ pub(super) fn with_earlier_share(mut finding: Finding, responses: &OutcomeGroup,
         }
     }
     let percent = describe_percent(earlier, rise.before.total().estimated);
-    finding.cause = format!("{}, up from {percent}", finding.cause);
-    finding
+    problem.cause = format!("{}, up from {percent}", problem.cause);
+    problem
 }
 
 /// Adds the last change of one of `objects`, by kind, before `responses` began, unless the history has the changes.
 pub(super) fn with_last_change(
-    finding: Finding,
+    problem: Problem,
     context: &ExplainContext<'_>,
     responses: &OutcomeGroup,
     objects: impl Fn() -> Vec<(String, ObjectKey)>,
-) -> Finding {
+) -> Problem {
     let Some(change) = last_change_before(context, responses.first, objects) else {
-        return finding;
+        return problem;
     };
     let object = if context.may_name(change.kind.row(), &change.key) {
         context.subject_of(change.kind, &change.key).to_string()
@@ -78,7 +79,7 @@ pub(super) fn with_last_change(
         format!("a {}", change.kind.kind())
     };
     let interval = age((change.age - responses.first) / 1000);
-    finding.fact("changed", format!("{object}, {interval} before this began"))
+    problem.fact("changed", format!("{object}, {interval} before this began"))
 }
 
 /// The last change of one of `objects` that is at least `min_age` milliseconds old.
@@ -106,14 +107,14 @@ fn last_change_before<'f>(
         .min_by_key(|change| change.age)
 }
 
-/// The finding for a Route whose last requests or connections failed, and that has had none since.
-pub(super) fn not_recovered(route: ReportedObject, unit: &str, outage: &OutcomeGroup) -> Finding {
+/// The problem for a Route whose last requests or connections failed, and that has had none since.
+pub(super) fn not_recovered(route: ReportedObject, unit: &str, outage: &OutcomeGroup) -> Problem {
     let cause = format!(
         "no {unit} has succeeded since an outage: the last one {} {} ago",
         stages::stop(outage).outcome,
         age(outage.last / 1000)
     );
-    stages::with_evidence(NOT_RECOVERED.found(route, cause), outage).fix(NOT_RECOVERED.fix)
+    stages::with_evidence(NOT_RECOVERED.problem(route, cause), outage).fix(NOT_RECOVERED.fix)
 }
 
 /// The `requests` of `rule`, corrected by the success counters of its clusters. A busy proxy logs only a few successes

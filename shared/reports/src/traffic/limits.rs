@@ -1,4 +1,4 @@
-//! Findings for requests that run into a limit: timeouts, circuit breakers and sizes.
+//! Problems for requests that run into a limit: timeouts, circuit breakers and sizes.
 
 use gateway_api::duration::Duration;
 use gateway_api::kubernetes::quantity::Quantity;
@@ -10,7 +10,8 @@ use gateway_evidence::history::TrafficCounts;
 use gateway_evidence::requests::{MIN_STREAK, OutcomeGroup, RequestOutcome, RuleId};
 use gateway_findings::catalogue;
 use gateway_findings::fix::{self, Fix};
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 use gateway_ir::route::grpc_json_transcoder::GrpcJsonTranscoder;
 use gateway_translate::decision::RouteKind;
@@ -51,25 +52,25 @@ fn longer_timeout(seconds: i64) -> String {
     format!("{}s", seconds.saturating_mul(2).clamp(REQUEST_TIMEOUT, 99_999))
 }
 
-/// The finding for requests that the timeout with this `cause` ends.
-pub(super) fn timeout(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Finding {
+/// The problem for requests that the timeout with this `cause` ends.
+pub(super) fn timeout(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Problem {
     let timeout = ExpiredTimeout {
         cause,
         cuts_response: outcome.is_cut(),
     };
-    let (mut finding, raise, seconds) = timeout.locate(rule);
+    let (mut problem, raise, seconds) = timeout.locate(rule);
     // The history has the time until a response begins, which says nothing about a stream that is under way.
     let is_waiting = !timeout.cuts_response || outcome.lacks_body;
     if is_waiting && let Some(usual) = usual_milliseconds(rule, seconds) {
-        finding.cause = format!("{}, although other requests take about {usual} ms", finding.cause);
-        return finding
+        problem.cause = format!("{}, although other requests take about {usual} ms", problem.cause);
+        return problem
             .fix(
                 "find out why these requests hang: `kubectl gateway logs --failed` shows what they have in common. If \
                  they are the large ones, check the network's MTU",
             )
             .fix(raise.by_hand().with("only if they are meant to take that long"));
     }
-    finding.fix(raise).fix(timeout.backend_advice())
+    problem.fix(raise).fix(timeout.backend_advice())
 }
 
 /// How long the other requests of `rule` take, if nearly all of them are far from its timeout of `seconds`.
@@ -102,30 +103,30 @@ fn usual_milliseconds(rule: &ServedRule<'_>, seconds: i64) -> Option<u64> {
     Some(median.max(1))
 }
 
-/// The finding for responses that the timeout with this `cause` ends, where the client may be the reason.
-pub(super) fn stalled_stream(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Finding {
+/// The problem for responses that the timeout with this `cause` ends, where the client may be the reason.
+pub(super) fn stalled_stream(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Problem {
     let timeout = ExpiredTimeout {
         cause,
         cuts_response: true,
     };
-    let (mut finding, raise, _) = timeout.locate(rule);
+    let (mut problem, raise, _) = timeout.locate(rule);
     if outcome.status != 101 {
-        finding
+        problem
             .cause
             .push_str(", which a client that stops reading also causes");
-        finding = finding.fix(MAY_BE_INTENDED);
+        problem = problem.fix(MAY_BE_INTENDED);
     }
-    finding.fix(raise.with(ONLY_IF_NEEDED)).fix(timeout.backend_advice())
+    problem.fix(raise.with(ONLY_IF_NEEDED)).fix(timeout.backend_advice())
 }
 
-/// The finding for requests that end with this `outcome` before their client has sent all of them.
-pub(super) fn stalled_upload(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Finding {
+/// The problem for requests that end with this `outcome` before their client has sent all of them.
+pub(super) fn stalled_upload(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Problem {
     let setting = match Cause::timeout_in(&outcome.details) {
         Some(cause) => timeout_setting(rule, cause),
         None if outcome.details == "request_overall_timeout" => rule.setting(ClientTrafficPolicy, RECEIVED_TIMEOUT),
         None => None,
     };
-    let finding = match setting {
+    let problem = match setting {
         Some(timeout) => {
             let cause = format!(
                 "clients don't send their whole request, and the timeout of {} ends it",
@@ -133,17 +134,17 @@ pub(super) fn stalled_upload(rule: &ServedRule<'_>, outcome: &RequestOutcome) ->
             );
             let raise = format!("raise `{}`, {ONLY_IF_NEEDED}", timeout.path);
             catalogue::NO_SUCCESS
-                .found(timeout.object, cause)
+                .problem(timeout.object, cause)
                 .at(timeout.path)
                 .fix(MAY_BE_INTENDED)
                 .fix(raise)
         }
-        None => catalogue::NO_SUCCESS.found(
+        None => catalogue::NO_SUCCESS.problem(
             rule.subject(),
             "requests end before their clients have sent all of them",
         ),
     };
-    finding.fix("if the uploads are your own clients', check their network, and that the backend reads the body")
+    problem.fix("if the uploads are your own clients', check their network, and that the backend reads the body")
 }
 
 /// A timeout that ends requests.
@@ -154,22 +155,22 @@ struct ExpiredTimeout {
 }
 
 impl ExpiredTimeout {
-    /// The finding on the field that sets it for `rule`, the fix that raises it, and its value in seconds.
-    fn locate(&self, rule: &ServedRule<'_>) -> (Finding, Fix, i64) {
+    /// The problem on the field that sets it for `rule`, the fix that raises it, and its value in seconds.
+    fn locate(&self, rule: &ServedRule<'_>) -> (Problem, Fix, i64) {
         if let Some(setting) = timeout_setting(rule, self.cause) {
             let seconds = setting.duration().map_or(0, Duration::as_secs);
             let raise = Fix::set(&setting.object, &setting.path, self.raised(seconds));
-            let finding = self.finding(setting.object.clone(), &setting.value_text());
-            (finding.at(setting.path), raise, seconds)
+            let problem = self.problem(setting.object.clone(), &setting.value_text());
+            (problem.at(setting.path), raise, seconds)
         } else if self.cause == Cause::IdleTimeout {
             let raise = rule.set_in_policy(STREAM_IDLE_TIMEOUT, "1h".into());
-            (self.finding(rule.subject(), "5m (the default)"), raise, 5 * 60)
+            (self.problem(rule.subject(), "5m (the default)"), raise, 5 * 60)
         } else {
             default_request_timeout(rule, self)
         }
     }
-    /// The finding on `object`, where the timeout has `value`.
-    fn finding(&self, object: ReportedObject, value: &str) -> Finding {
+    /// The problem on `object`, where the timeout has `value`.
+    fn problem(&self, object: ReportedObject, value: &str) -> Problem {
         let name = match self.cause {
             Cause::PerTryTimeout => "per-try timeout",
             Cause::IdleTimeout => "stream idle timeout",
@@ -181,7 +182,7 @@ impl ExpiredTimeout {
         } else {
             format!("the backend doesn't respond within the {name} of {value}")
         };
-        catalogue::TIMEOUT.found(object, cause)
+        catalogue::TIMEOUT.problem(object, cause)
     }
 
     /// Whether it ends a response that the backend is still sending.
@@ -243,18 +244,18 @@ fn timeout_setting(rule: &ServedRule<'_>, cause: Cause) -> Option<Setting> {
 }
 
 /// [`ExpiredTimeout::locate`] for a request `timeout` that no field sets.
-fn default_request_timeout(rule: &ServedRule<'_>, timeout: &ExpiredTimeout) -> (Finding, Fix, i64) {
+fn default_request_timeout(rule: &ServedRule<'_>, timeout: &ExpiredTimeout) -> (Problem, Fix, i64) {
     let (seconds, origin) = match rule.ir.request_timeout() {
         Some(derived) => (derived.as_secs(), "the time for all tries"),
         None => (REQUEST_TIMEOUT, "the default"),
     };
-    let finding = timeout.finding(rule.subject(), &format!("{seconds}s ({origin})"));
+    let problem = timeout.problem(rule.subject(), &format!("{seconds}s ({origin})"));
     let raised = timeout.raised(seconds.max(REQUEST_TIMEOUT * 2));
 
     // Only the rules of an HTTPRoute have timeouts.
     if rule.route.kind != RouteKind::Http {
         return (
-            finding,
+            problem,
             rule.set_in_policy(POLICY_REQUEST_TIMEOUT, raised.into()),
             seconds,
         );
@@ -262,16 +263,16 @@ fn default_request_timeout(rule: &ServedRule<'_>, timeout: &ExpiredTimeout) -> (
     let path = rule.path("timeouts.request");
     let manifest = rule.context.route_manifest(rule.route.kind, &rule.route.key);
     let raise = Fix::set_within(&rule.subject(), &manifest, &path, raised);
-    (finding.at(path), raise, seconds)
+    (problem.at(path), raise, seconds)
 }
 
-pub(super) fn client_gave_up(rule: &ServedRule<'_>) -> Finding {
-    let finding = catalogue::TIMEOUT.found(rule.subject(), "clients disconnect while they wait for the backend");
-    finding.fix("find out why the backend is slow, or raise the clients' own timeout")
+pub(super) fn client_gave_up(rule: &ServedRule<'_>) -> Problem {
+    let problem = catalogue::TIMEOUT.problem(rule.subject(), "clients disconnect while they wait for the backend");
+    problem.fix("find out why the backend is slow, or raise the clients' own timeout")
 }
 
-/// The finding for requests that an open circuit breaker rejects. It is at the lowest limit that a policy sets.
-pub(super) fn overflow(rule: &ServedRule<'_>) -> Finding {
+/// The problem for requests that an open circuit breaker rejects. It is at the lowest limit that a policy sets.
+pub(super) fn overflow(rule: &ServedRule<'_>) -> Problem {
     let mut limits = Vec::new();
     for field in CIRCUIT_BREAKER_FIELDS.into_iter().chain(["perEndpoint.maxConnections"]) {
         limits.extend(rule.setting(BackendTrafficPolicy, &format!("spec.circuitBreaker.{field}")));
@@ -293,14 +294,14 @@ pub(super) fn overflow(rule: &ServedRule<'_>) -> Finding {
     }
     let cause = format!("the circuit breaker is open: {}", list(descriptions, "and"));
     catalogue::CIRCUIT_BREAKER
-        .found(lowest.object.clone(), cause)
+        .problem(lowest.object.clone(), cause)
         .at(&lowest.path)
         .fix(Fix::patch(&lowest.object, changes))
         .fix("scale the backend, so that requests end sooner")
 }
 
-/// The finding for an open circuit breaker whose limits no policy sets.
-fn default_circuit_breaker(rule: &ServedRule<'_>) -> Finding {
+/// The problem for an open circuit breaker whose limits no policy sets.
+fn default_circuit_breaker(rule: &ServedRule<'_>) -> Problem {
     let mut raised = Map::new();
     for field in CIRCUIT_BREAKER_FIELDS {
         raised.insert(field.to_owned(), Value::from(4 * CIRCUIT_BREAKER));
@@ -308,7 +309,7 @@ fn default_circuit_breaker(rule: &ServedRule<'_>) -> Finding {
     let cause =
         format!("the circuit breaker is open: more than {CIRCUIT_BREAKER} requests (the default) are open at once");
     catalogue::CIRCUIT_BREAKER
-        .found(rule.subject(), cause)
+        .problem(rule.subject(), cause)
         .fix(rule.set_in_policy("spec.circuitBreaker", Value::Object(raised)))
 }
 
@@ -356,10 +357,10 @@ fn raise_default_buffer(rule: &ServedRule<'_>) -> Fix {
     rule.set_in_policy("spec.requestBuffer", json!({"limit": limit, "mode": "LimitOnly"}))
 }
 
-/// Adds to `finding` that Envoy didn't retry `responses`, because it keeps a body only up to the buffer limit.
-pub(super) fn with_abandoned_retry(mut finding: Finding, rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Finding {
+/// Adds to `problem` that Envoy didn't retry `responses`, because it keeps a body only up to the buffer limit.
+pub(super) fn with_abandoned_retry(mut problem: Problem, rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Problem {
     if !is_retry_abandoned(rule, &responses.outcome) {
-        return finding;
+        return problem;
     }
     let (limit, fix) = match buffer_limit(rule) {
         Some(limit) => {
@@ -371,11 +372,11 @@ pub(super) fn with_abandoned_retry(mut finding: Finding, rule: &ServedRule<'_>, 
             raise_default_buffer(rule).with("to retry larger bodies"),
         ),
     };
-    finding.cause = format!(
+    problem.cause = format!(
         "{}; Envoy gave up the retry, as it does for a request body over {limit}",
-        finding.cause
+        problem.cause
     );
-    finding.fix(fix)
+    problem.fix(fix)
 }
 
 /// Whether Envoy should have retried the requests with this `outcome`, but hadn't kept their body.
@@ -408,12 +409,12 @@ fn buffer_limit(rule: &ServedRule<'_>) -> Option<Setting> {
         .or_else(|| rule.setting(ClientTrafficPolicy, BUFFER))
 }
 
-/// The finding for a request body, a response body or response headers over a limit.
-pub(super) fn too_large(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Finding {
+/// The problem for a request body, a response body or response headers over a limit.
+pub(super) fn too_large(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Problem {
     if outcome.details.contains("header") {
         let cause = "the response headers are over Envoy's limit of 80 KiB (60 KiB for HTTP/2) or 100 headers";
-        let finding = catalogue::TOO_LARGE.found(rule.subject(), cause);
-        finding.fix("make the backend send smaller headers, such as fewer cookies")
+        let problem = catalogue::TOO_LARGE.problem(rule.subject(), cause);
+        problem.fix("make the backend send smaller headers, such as fewer cookies")
     } else if cause == Cause::Response {
         response_body_too_large(rule)
     } else {
@@ -421,7 +422,7 @@ pub(super) fn too_large(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOu
     }
 }
 
-fn request_body_too_large(rule: &ServedRule<'_>) -> Finding {
+fn request_body_too_large(rule: &ServedRule<'_>) -> Problem {
     let mut limits = Vec::new();
     limits.extend(rule.setting(BackendTrafficPolicy, ROUTE_BUFFER));
     limits.extend(ext_auth_body(rule));
@@ -439,7 +440,7 @@ fn request_body_too_large(rule: &ServedRule<'_>) -> Finding {
     }
 }
 
-fn response_body_too_large(rule: &ServedRule<'_>) -> Finding {
+fn response_body_too_large(rule: &ServedRule<'_>) -> Problem {
     match buffer_limit(rule) {
         Some(limit) => over_limit("response", &limit).fix(raise_limit(&limit)),
         None => over_default_buffer("response", rule)
@@ -447,19 +448,21 @@ fn response_body_too_large(rule: &ServedRule<'_>) -> Finding {
     }
 }
 
-/// The finding, without fixes, that the body of a `message` (a request or a response) is over `limit`.
-fn over_limit(message: &str, limit: &Setting) -> Finding {
+/// The problem, without fixes, that the body of a `message` (a request or a response) is over `limit`.
+fn over_limit(message: &str, limit: &Setting) -> Problem {
     let cause = format!("the {message} body is larger than the limit of {}", limit.value_text());
-    catalogue::TOO_LARGE.found(limit.object.clone(), cause).at(&limit.path)
+    catalogue::TOO_LARGE
+        .problem(limit.object.clone(), cause)
+        .at(&limit.path)
 }
 
 /// The same for a rule without a configured limit.
-fn over_default_buffer(message: &str, rule: &ServedRule<'_>) -> Finding {
+fn over_default_buffer(message: &str, rule: &ServedRule<'_>) -> Problem {
     let cause = format!(
         "a filter buffers the {message} body, which is larger than {}",
         default_buffer(rule)
     );
-    catalogue::TOO_LARGE.found(rule.subject(), cause)
+    catalogue::TOO_LARGE.problem(rule.subject(), cause)
 }
 
 /// The two ways to raise the default buffer limit. The first gets the `remark`.
@@ -520,8 +523,8 @@ const ERROR_SOURCES: [ErrorSource; 3] = [
     },
 ];
 
-/// The finding for an error response from Envoy itself, on the policy that causes it if that is known.
-pub(super) fn envoy_error(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Finding {
+/// The problem for an error response from Envoy itself, on the policy that causes it if that is known.
+pub(super) fn envoy_error(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Problem {
     for source in &ERROR_SOURCES {
         if outcome.details.contains(source.details)
             && let Some(Setting { object, path, value: _ }) = rule.setting(source.policy, source.path)
@@ -531,9 +534,11 @@ pub(super) fn envoy_error(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Fi
             } else {
                 Fix::from(READ_PROXY_LOG)
             };
-            return catalogue::ENVOY_ERROR.found(object, source.cause).at(path).fix(fix);
+            return catalogue::ENVOY_ERROR.problem(object, source.cause).at(path).fix(fix);
         }
     }
     let cause = format!("Envoy itself responds: {}", logged_reason(outcome));
-    catalogue::ENVOY_ERROR.found(rule.subject(), cause).fix(READ_PROXY_LOG)
+    catalogue::ENVOY_ERROR
+        .problem(rule.subject(), cause)
+        .fix(READ_PROXY_LOG)
 }

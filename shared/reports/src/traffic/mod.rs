@@ -1,4 +1,4 @@
-//! Judges traffic by its counts and its past, and explains it: one finding for each cause, on the object and field to
+//! Judges traffic by its counts and its past, and explains it: one problem for each cause, on the object and field to
 //! change.
 
 mod backend_tls;
@@ -7,12 +7,12 @@ mod causes;
 mod down;
 mod endpoints;
 pub mod events;
-pub mod findings;
 pub(crate) mod history;
 pub(crate) mod layer4;
 mod limits;
 pub mod listeners;
 pub mod probes;
+pub mod problems;
 mod questions;
 pub(crate) mod refusals;
 pub mod rule;

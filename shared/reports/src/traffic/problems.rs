@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use gateway_evidence::live::LiveEvidence;
 use gateway_evidence::requests::{RuleId, RuleRequests, TrafficHealth};
-use gateway_findings::catalogue::{REQUESTS_HANG, REQUESTS_QUEUE, SLOWER, TRAFFIC_STOPPED, has_code};
-use gateway_findings::report::{Finding, Severity};
+use gateway_findings::catalogue::{REQUESTS_HANG, REQUESTS_QUEUE, SLOWER, TRAFFIC_STOPPED};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::Severity;
 use gateway_translate::decision::RouteKind;
 use gateway_translate::engine::assembly::RouteId;
 
-pub use super::causes::finding_for_request;
+pub use super::causes::problem_for_request;
 use super::layer4::{tcp, udp};
 use super::questions::outcomes::RuleOutcomes;
 use super::questions::past::RuleTraffic;
@@ -18,24 +19,34 @@ use super::questions::{latency, volume};
 use super::rule::ServedRule;
 use super::{down, endpoints, history, scripts, stuck};
 use crate::facts::ExplainContext;
-use crate::facts::suppression::acknowledge_rule_findings;
-use crate::facts::traffic::{RuleFinding, RuleFindings};
+use crate::facts::suppression::acknowledge_rule_problems;
+use crate::facts::traffic::{RuleFindings, RuleProblem, RuleProblems};
 
-/// The findings about the traffic of all queried Routes.
-pub fn rule_findings<'f>(context: &'f ExplainContext<'_>) -> &'f RuleFindings {
+/// The problems about the traffic of all queried Routes.
+pub fn rule_problems<'f>(context: &'f ExplainContext<'_>) -> &'f RuleProblems {
     context.symptoms.get_or_init(|| {
-        let mut findings = RuleFindings::new();
-        let Some(live) = context.live else { return findings };
-        add_request_findings(context, live, &mut findings);
-        add_datagram_findings(context, live, &mut findings);
-        for (route, found) in down::findings(context).into_iter().chain(stuck::findings(context)) {
-            add(&mut findings, route, found);
+        let mut problems = RuleProblems::new();
+        let Some(live) = context.live else { return problems };
+        add_request_problems(context, live, &mut problems);
+        add_datagram_problems(context, live, &mut problems);
+        for (route, found) in down::problems(context).into_iter().chain(stuck::problems(context)) {
+            add(&mut problems, route, found);
         }
-        for of_route in findings.values_mut() {
+        for of_route in problems.values_mut() {
             remove_consequences(of_route, live);
         }
-        acknowledge_rule_findings(context, &mut findings);
-        findings
+        acknowledge_rule_problems(context, &mut problems);
+        problems
+    })
+}
+
+/// The same as findings.
+pub fn rule_findings<'f>(context: &'f ExplainContext<'_>) -> &'f RuleFindings {
+    context.reported_symptoms.get_or_init(|| {
+        let by_route = rule_problems(context).iter();
+        by_route
+            .map(|(route, problems)| (route.clone(), problems.iter().cloned().map(Into::into).collect()))
+            .collect()
     })
 }
 
@@ -78,8 +89,8 @@ pub fn routes_with_unknown_health(context: &ExplainContext<'_>) -> BTreeSet<Rout
     routes
 }
 
-/// Adds the findings from the request log.
-fn add_request_findings(context: &ExplainContext<'_>, live: &LiveEvidence, findings: &mut RuleFindings) {
+/// Adds the problems from the request log.
+fn add_request_problems(context: &ExplainContext<'_>, live: &LiveEvidence, problems: &mut RuleProblems) {
     let Some(recent) = &live.requests else { return };
     let mut ids: BTreeSet<&RuleId> = recent.keys().collect();
     ids.extend(live.history.iter().flat_map(|history| history.rules.keys()));
@@ -89,17 +100,17 @@ fn add_request_findings(context: &ExplainContext<'_>, live: &LiveEvidence, findi
         let Some(route) = RuleId::route(&id.rule) else { continue };
         let requests = recent.get(id).unwrap_or(&idle);
         let found = match context.outcome.translation.routes.get(&route) {
-            Some(fragment) if !route.kind.is_http() => tcp::rule_findings(context, fragment, id, requests),
-            _ => http_rule_findings(context, id, &route, requests),
+            Some(fragment) if !route.kind.is_http() => tcp::rule_problems(context, fragment, id, requests),
+            _ => http_rule_problems(context, id, &route, requests),
         };
-        for rule_finding in found {
-            add(findings, route.clone(), rule_finding);
+        for rule_problem in found {
+            add(problems, route.clone(), rule_problem);
         }
     }
 }
 
-/// Adds the findings from the counters of UDPRoutes.
-fn add_datagram_findings(context: &ExplainContext<'_>, live: &LiveEvidence, findings: &mut RuleFindings) {
+/// Adds the problems from the counters of UDPRoutes.
+fn add_datagram_problems(context: &ExplainContext<'_>, live: &LiveEvidence, problems: &mut RuleProblems) {
     let translation = &context.outcome.translation;
     for ir_key in live.fleets.keys() {
         let Some(ir) = translation.xds.get(ir_key) else {
@@ -109,21 +120,21 @@ fn add_datagram_findings(context: &ExplainContext<'_>, live: &LiveEvidence, find
             if let Some(id) = RuleId::route(&ir_route.name)
                 && id.kind == RouteKind::Udp
                 && let Some(route) = translation.routes.get(&id)
-                && let Some(rule_finding) = udp::rule_finding(context, route, ir_key)
+                && let Some(rule_problem) = udp::rule_problem(context, route, ir_key)
             {
-                add(findings, id, rule_finding);
+                add(problems, id, rule_problem);
             }
         }
     }
 }
 
-/// The findings for the requests of one HTTP or gRPC rule; none if the rule no longer exists.
-fn http_rule_findings(
+/// The problems for the requests of one HTTP or gRPC rule; none if the rule no longer exists.
+fn http_rule_problems(
     context: &ExplainContext<'_>,
     id: &RuleId,
     route: &RouteId,
     logged: &RuleRequests,
-) -> Vec<RuleFinding> {
+) -> Vec<RuleProblem> {
     let ir_key = &id.ir_key;
     let Some(rule) = ServedRule::from_envoy_name(context, ir_key, &id.rule, None) else {
         return Vec::new();
@@ -133,19 +144,19 @@ fn http_rule_findings(
     let settings = rule.settings().into_iter().map(|(_, setting)| setting).collect();
     let traffic = RuleTraffic::new(context, id, &requests, settings);
     let failures = traffic.failures();
-    let on_rule = |finding: Finding| RuleFinding::new(ir_key, rule.index, finding, None);
+    let on_rule = |problem: Problem| RuleProblem::new(ir_key, rule.index, problem, None);
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     if let Some(outage) = traffic.unresolved_outage(failures) {
-        let finding = history::not_recovered(rule.subject(), "request", &outage);
-        findings.push(on_rule(traffic.with_onset_of(finding, &outage, failures.onset)));
+        let problem = history::not_recovered(rule.subject(), "request", &outage);
+        problems.push(on_rule(traffic.with_onset_of(problem, &outage, failures.onset)));
     }
     if requests.total() > 0 {
-        if let Some((finding, backend)) = endpoints::finding(&rule, &traffic, failures, &admins) {
+        if let Some((problem, backend)) = endpoints::problem(&rule, &traffic, failures, &admins) {
             let backend = backend.map(|backend| backend.object);
-            findings.push(RuleFinding::new(ir_key, rule.index, finding, backend));
+            problems.push(RuleProblem::new(ir_key, rule.index, problem, backend));
         }
-        findings.extend(scripts::finding(&rule, ir_key, &requests, &admins).map(on_rule));
+        problems.extend(scripts::problem(&rule, ir_key, &requests, &admins).map(on_rule));
     }
 
     let other_rules = requests_of(context, ir_key, route).filter(|(other, _)| *other != id);
@@ -157,49 +168,49 @@ fn http_rule_findings(
         other_rules: other_rules.map(|(_, requests)| requests).collect(),
         admins: &admins,
     };
-    findings.extend(outcomes.findings());
+    problems.extend(outcomes.problems());
 
     if failures.health != TrafficHealth::Failing {
-        findings.extend(latency::findings(&rule, ir_key, &traffic));
+        problems.extend(latency::problems(&rule, ir_key, &traffic));
     }
     let what = match rule.route.parents.first() {
         Some(parent) if parent.rules > 1 => format!("requests to spec.rules[{}]", rule.index),
         _ => "requests".to_owned(),
     };
-    findings.extend(volume::finding(rule.subject(), &what, &traffic).map(on_rule));
-    findings
+    problems.extend(volume::problem(rule.subject(), &what, &traffic).map(on_rule));
+    problems
 }
 
-/// Adds `rule_finding`, unless its rule has one with the same code at the same object.
-fn add(findings: &mut RuleFindings, route: RouteId, rule_finding: RuleFinding) {
-    let known = findings.entry(route).or_default();
+/// Adds `rule_problem`, unless its rule has one with the same code at the same object.
+fn add(problems: &mut RuleProblems, route: RouteId, rule_problem: RuleProblem) {
+    let known = problems.entry(route).or_default();
     let same = known.iter_mut().find(|other| {
-        other.ir_key == rule_finding.ir_key
-            && other.rule == rule_finding.rule
-            && other.finding.code == rule_finding.finding.code
-            && other.finding.object == rule_finding.finding.object
+        other.ir_key == rule_problem.ir_key
+            && other.rule == rule_problem.rule
+            && other.problem.code == rule_problem.problem.code
+            && other.problem.object == rule_problem.problem.object
     });
     match same {
-        None => known.push(rule_finding),
-        Some(same) if same.finding.severity == Severity::Info && rule_finding.finding.severity != Severity::Info => {
-            *same = rule_finding;
+        None => known.push(rule_problem),
+        Some(same) if same.problem.severity == Severity::Info && rule_problem.problem.severity != Severity::Info => {
+            *same = rule_problem;
         }
         Some(_) => {}
     }
 }
 
-/// Removes the findings of a Route that only follow from another one of their rule. Stuck requests are slow, and clients
+/// Removes the problems of a Route that only follow from another one of their rule. Stuck requests are slow, and clients
 /// send fewer requests when they wait or fail. A part of the log that is missing looks like traffic that stopped.
-fn remove_consequences(findings: &mut Vec<RuleFinding>, live: &LiveEvidence) {
-    let all = findings.clone();
-    findings.retain(|found| {
+fn remove_consequences(problems: &mut Vec<RuleProblem>, live: &LiveEvidence) {
+    let all = problems.clone();
+    problems.retain(|found| {
         let mut others = all.iter().filter(|other| {
-            other.ir_key == found.ir_key && other.rule == found.rule && other.finding.code != found.finding.code
+            other.ir_key == found.ir_key && other.rule == found.rule && other.problem.code != found.problem.code
         });
-        if has_code(&found.finding, &[TRAFFIC_STOPPED]) {
-            return live.request_gaps.is_empty() && others.all(|other| other.finding.severity == Severity::Info);
+        if found.problem.code == TRAFFIC_STOPPED {
+            return live.request_gaps.is_empty() && others.all(|other| other.problem.severity == Severity::Info);
         }
-        !has_code(&found.finding, &[SLOWER])
-            || !others.any(|other| has_code(&other.finding, &[REQUESTS_HANG, REQUESTS_QUEUE]))
+        found.problem.code != SLOWER
+            || !others.any(|other| [REQUESTS_HANG, REQUESTS_QUEUE].contains(&other.problem.code))
     });
 }

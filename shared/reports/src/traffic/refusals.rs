@@ -1,4 +1,4 @@
-//! Findings for requests that get no success although nothing is down: denials, refused preflight requests, and a
+//! Problems for requests that get no success although nothing is down: denials, refused preflight requests, and a
 //! backend's redirects and 4xx. Any client can cause these, so they are warnings.
 
 use gateway_api::raw_object::RawKind::{BackendTrafficPolicy, ClientTrafficPolicy, SecurityPolicy};
@@ -7,7 +7,8 @@ use gateway_evidence::login_failure::LoginFailure;
 use gateway_evidence::requests::{OutcomeGroup, RequestOutcome};
 use gateway_findings::catalogue::{ALL_DENIED, NO_SUCCESS, PREFLIGHT_REFUSED};
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 use serde_json::Value;
 
@@ -124,35 +125,35 @@ fn denial(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Option<(&'static s
     None
 }
 
-/// The finding for requests that a policy denies; `None` if no policy of the rule is known to.
-pub(super) fn denied(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option<Finding> {
+/// The problem for requests that a policy denies; `None` if no policy of the rule is known to.
+pub(super) fn denied(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option<Problem> {
     let outcome = &responses.outcome;
     let (why, setting) = denial(rule, outcome)?;
     let Setting { object, path, value: _ } = &setting;
-    let mut finding = ALL_DENIED
-        .found(object.clone(), format!("{object} denies requests: {why}"))
+    let mut problem = ALL_DENIED
+        .problem(object.clone(), format!("{object} denies requests: {why}"))
         .at(path);
 
     if outcome.details.contains("Jwt_is_missing")
         && let Some(location) = token_location(rule, &setting)
     {
-        finding.cause = format!(
+        problem.cause = format!(
             "{} in {}, and the policy ignores other places",
-            finding.cause,
+            problem.cause,
             location.value_text()
         );
         let fix = Fix::remove(object, &location.path).with("if clients send the token in the Authorization header");
-        finding = finding.at(location.path).fix(fix);
+        problem = problem.at(location.path).fix(fix);
     }
-    finding = finding.fix(format!(
+    problem = problem.fix(format!(
         "if that isn't intended, correct `{path}`; `kubectl gateway trace` with a client's headers shows what differs"
     ));
 
-    Some(with_client_address(finding, rule, &setting, responses))
+    Some(with_client_address(problem, rule, &setting, responses))
 }
 
-/// The finding for requests over a rate limit.
-pub(super) fn rate_limited(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option<Finding> {
+/// The problem for requests over a rate limit.
+pub(super) fn rate_limited(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option<Problem> {
     let setting = rule.setting(BackendTrafficPolicy, "spec.rateLimit")?;
     let (scope, counted) = if responses.outcome.details.starts_with("local_") {
         ("local", "each proxy counts by itself")
@@ -176,8 +177,8 @@ pub(super) fn rate_limited(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> O
         cause = format!("{cause} of {}", list(limits, "or"));
     }
     let fix = format!("if that isn't intended, raise `limit` in `{rules_path}`; {counted}");
-    let finding = ALL_DENIED.found(object.clone(), cause).at(&setting.path).fix(fix);
-    Some(with_client_address(finding, rule, &rules, responses))
+    let problem = ALL_DENIED.problem(object.clone(), cause).at(&setting.path).fix(fix);
+    Some(with_client_address(problem, rule, &rules, responses))
 }
 
 /// `10 requests per second for all clients together`.
@@ -195,21 +196,21 @@ fn describe_rate_limit(rule: &Value) -> Option<String> {
 
 /// Says which address `setting` sees, if it selects clients by their address.
 fn with_client_address(
-    finding: Finding,
+    problem: Problem,
     rule: &ServedRule<'_>,
     setting: &Setting,
     responses: &OutcomeGroup,
-) -> Finding {
+) -> Problem {
     if !selects_by_address(setting) || rule.setting(ClientTrafficPolicy, CLIENT_IP_DETECTION).is_some() {
-        return finding;
+        return problem;
     }
     let address = "that of the connection; X-Forwarded-For is ignored without `clientIPDetection`";
-    let finding = finding.fact("address", address);
+    let problem = problem.fact("address", address);
     // Behind a load balancer, all connections come from its few addresses.
     if responses.clients.count() > MAX_BALANCER_ADDRESSES {
-        return finding;
+        return problem;
     }
-    finding.fix(CLIENT_IP_DETECTION_FIX)
+    problem.fix(CLIENT_IP_DETECTION_FIX)
 }
 
 /// The first `extractFrom` among the JWT `providers` of the rule.
@@ -225,8 +226,8 @@ fn selects_by_address(setting: &Setting) -> bool {
     json.contains("\"clientCIDRs\"") || json.contains("\"sourceCIDR\"")
 }
 
-/// The finding for preflight requests whose response doesn't allow their origin.
-pub(super) fn preflight(rule: &ServedRule<'_>, backend: Option<&RuleBackend<'_>>, outcome: &RequestOutcome) -> Finding {
+/// The problem for preflight requests whose response doesn't allow their origin.
+pub(super) fn preflight(rule: &ServedRule<'_>, backend: Option<&RuleBackend<'_>>, outcome: &RequestOutcome) -> Problem {
     // Envoy's CORS filter has responded.
     if outcome.details == "cors_response"
         && let Some(origins) = allowed_origins(rule)
@@ -237,7 +238,7 @@ pub(super) fn preflight(rule: &ServedRule<'_>, backend: Option<&RuleBackend<'_>>
         );
         let Setting { object, path, value: _ } = origins;
         let fix = format!("add the origin to `{path}` of {object}; its scheme and port must match too");
-        return preflight_finding(object, &why).at(path).fix(fix);
+        return preflight_problem(object, &why).at(path).fix(fix);
     }
 
     // Another filter has responded.
@@ -246,7 +247,7 @@ pub(super) fn preflight(rule: &ServedRule<'_>, backend: Option<&RuleBackend<'_>>
     {
         let why = format!("{object} denies CORS preflight requests, which never have credentials");
         let fix = format!("add `spec.cors` with the allowed origins to {object}");
-        return preflight_finding(object, &why).at(path).fix(fix);
+        return preflight_problem(object, &why).at(path).fix(fix);
     }
 
     let from = match backend {
@@ -254,7 +255,7 @@ pub(super) fn preflight(rule: &ServedRule<'_>, backend: Option<&RuleBackend<'_>>
         None => String::new(),
     };
     let why = format!("the response to CORS preflight requests{from} doesn't allow their origin");
-    preflight_finding(rule.subject(), &why).fix("allow the origin in the application, or add a CORS filter to the rule")
+    preflight_problem(rule.subject(), &why).fix("allow the origin in the application, or add a CORS filter to the rule")
 }
 
 /// The `allowOrigins` of the rule's CORS filter, or else of its SecurityPolicy.
@@ -262,39 +263,39 @@ fn allowed_origins(rule: &ServedRule<'_>) -> Option<Setting> {
     filter_setting(rule, "cors.allowOrigins").or_else(|| rule.setting(SecurityPolicy, "spec.cors.allowOrigins"))
 }
 
-fn preflight_finding(object: ReportedObject, why: &str) -> Finding {
-    PREFLIGHT_REFUSED.found(object, format!("browsers can't use the Route: {why}"))
+fn preflight_problem(object: ReportedObject, why: &str) -> Problem {
+    PREFLIGHT_REFUSED.problem(object, format!("browsers can't use the Route: {why}"))
 }
 
-/// The finding for requests whose upgrade Envoy refuses.
-fn upgrade_refused(rule: &ServedRule<'_>) -> Finding {
+/// The problem for requests whose upgrade Envoy refuses.
+fn upgrade_refused(rule: &ServedRule<'_>) -> Problem {
     if let Some(Setting { object, path, value: _ }) = rule.setting(BackendTrafficPolicy, "spec.requestBuffer") {
         let remove = Fix::remove(&object, &path).with("or give the WebSocket path its own rule without it");
         return NO_SUCCESS
-            .found(object, "`requestBuffer` disables upgrades such as WebSockets")
+            .problem(object, "`requestBuffer` disables upgrades such as WebSockets")
             .at(path)
             .fix(remove);
     }
     let cause = "clients ask for an upgrade that the rule doesn't allow";
     let fix = "add the clients' `Upgrade` type to `spec.httpUpgrade` of a BackendTrafficPolicy";
     match rule.setting(BackendTrafficPolicy, "spec.httpUpgrade") {
-        Some(setting) => NO_SUCCESS.found(setting.object, cause).at(setting.path).fix(fix),
-        None => NO_SUCCESS.found(rule.subject(), cause).fix(fix),
+        Some(setting) => NO_SUCCESS.problem(setting.object, cause).at(setting.path).fix(fix),
+        None => NO_SUCCESS.problem(rule.subject(), cause).fix(fix),
     }
 }
 
-/// The finding for requests of any other outcome: where they stopped, and what they got.
+/// The problem for requests of any other outcome: where they stopped, and what they got.
 pub(super) fn no_success(
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
-) -> Finding {
+) -> Problem {
     let name = match backend {
         Some(backend) => backend.object.to_string(),
         None => "the backend".to_owned(),
     };
     let status = stages::status(&responses.outcome);
-    let finding = match responses.cause() {
+    let problem = match responses.cause() {
         Cause::Redirect => only_redirects(rule, &name),
         Cause::ClientError | Cause::BadRequest => only_client_errors(rule, &name, &status),
         Cause::Replaced => replaced_responses(rule, &name),
@@ -315,23 +316,23 @@ pub(super) fn no_success(
             on_route(rule, format!("requests stop at the {stage} stage: {reason}"))
         }
     };
-    finding.fix("if that isn't intended, run `kubectl gateway trace URL --live` with a client's request")
+    problem.fix("if that isn't intended, run `kubectl gateway trace URL --live` with a client's request")
 }
 
-/// A finding on the Route of `rule` that its requests get no success.
-fn on_route(rule: &ServedRule<'_>, cause: impl Into<String>) -> Finding {
-    NO_SUCCESS.found(rule.subject(), cause)
+/// A problem on the Route of `rule` that its requests get no success.
+fn on_route(rule: &ServedRule<'_>, cause: impl Into<String>) -> Problem {
+    NO_SUCCESS.problem(rule.subject(), cause)
 }
 
-/// The finding for the `backend` that only redirects. Behind a plain listener, it may redirect to HTTPS for ever.
-fn only_redirects(rule: &ServedRule<'_>, backend: &str) -> Finding {
-    let finding = on_route(rule, format!("{backend} responds with redirects, so clients may loop"));
+/// The problem for the `backend` that only redirects. Behind a plain listener, it may redirect to HTTPS for ever.
+fn only_redirects(rule: &ServedRule<'_>, backend: &str) -> Problem {
+    let problem = on_route(rule, format!("{backend} responds with redirects, so clients may loop"));
     let mut listeners = rule.context.outcome.translation.xds.values().flat_map(|xds| &xds.http);
     let is_plain = listeners.any(|listener| *listener.core.name == *rule.listener.ir_name && listener.tls.is_none());
     if !is_plain || rule.setting(ClientTrafficPolicy, CLIENT_IP_DETECTION).is_some() {
-        return finding;
+        return problem;
     }
-    finding
+    problem
         .fact(
             "scheme",
             "Envoy sets x-forwarded-proto to http, whatever the client sent",
@@ -340,8 +341,8 @@ fn only_redirects(rule: &ServedRule<'_>, backend: &str) -> Finding {
         .fix(CLIENT_IP_DETECTION_FIX)
 }
 
-/// The finding for the `backend` that only responds with a `status` that blames the client. A rewrite may be the cause.
-fn only_client_errors(rule: &ServedRule<'_>, backend: &str, status: &str) -> Finding {
+/// The problem for the `backend` that only responds with a `status` that blames the client. A rewrite may be the cause.
+fn only_client_errors(rule: &ServedRule<'_>, backend: &str, status: &str) -> Problem {
     let Some(Setting { object, path, value }) = filter_setting(rule, "urlRewrite") else {
         return on_route(rule, format!("{backend} itself responds with {status}")).at(rule.path("backendRefs"));
     };
@@ -363,10 +364,10 @@ fn only_client_errors(rule: &ServedRule<'_>, backend: &str, status: &str) -> Fin
     .fix(remove_filter.with(&format!("if the backend expects the original {rewritten}")))
 }
 
-fn replaced_responses(rule: &ServedRule<'_>, backend: &str) -> Finding {
+fn replaced_responses(rule: &ServedRule<'_>, backend: &str) -> Problem {
     let Some(setting) = rule.setting(BackendTrafficPolicy, "spec.responseOverride") else {
         return on_route(rule, format!("Envoy replaces the responses of {backend}"));
     };
     let cause = format!("`responseOverride` replaces the responses of {backend}");
-    NO_SUCCESS.found(setting.object, cause).at(setting.path)
+    NO_SUCCESS.problem(setting.object, cause).at(setting.path)
 }

@@ -1,4 +1,4 @@
-//! The finding for Lua scripts that raise errors. Envoy lets the request continue, so only its counters show them.
+//! The problem for Lua scripts that raise errors. Envoy lets the request continue, so only its counters show them.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use gateway_evidence::counters::ScriptError;
 use gateway_evidence::live::AdminFacts;
 use gateway_evidence::requests::{RuleRequests, WINDOW_SECONDS};
 use gateway_findings::catalogue::SCRIPT_FAILS;
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 use gateway_ir::listener::CoreListenerDetails;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
@@ -43,13 +43,13 @@ fn errors_are_outdated(ages: &[u64], changed: Option<u64>, requests: u64) -> boo
     ended_with_the_change && errors_since_change * 2 < requests
 }
 
-/// The finding for `rule`, which has these recent `requests`, if a script on its port fails.
-pub(super) fn finding(
+/// The problem for `rule`, which has these recent `requests`, if a script on its port fails.
+pub(super) fn problem(
     rule: &ServedRule<'_>,
     ir_key: &str,
     requests: &RuleRequests,
     admins: &[&AdminFacts],
-) -> Option<Finding> {
+) -> Option<Problem> {
     let rule_scripts: BTreeSet<&str> = scripts(rule.ir).collect();
     if rule_scripts.is_empty() {
         return None;
@@ -88,15 +88,15 @@ pub(super) fn finding(
         format!("{errors} times")
     };
     let cause = format!("{script} has failed {times} lately, and those requests passed unchecked");
-    let mut finding = SCRIPT_FAILS.found(setting.object, cause).at(setting.path);
+    let mut problem = SCRIPT_FAILS.problem(setting.object, cause).at(setting.path);
 
     // The log covers all ports, and the caller must not see the error of another policy's script.
     if let Some(error) = latest_error
         && listeners.iter().all(|other| runs_only(other, &rule_scripts))
     {
-        finding = finding.fact("error", describe_error(error, &rule_scripts));
+        problem = problem.fact("error", describe_error(error, &rule_scripts));
     }
-    Some(finding.fix("correct the script; `kubectl gateway logs` for the Gateway shows each error"))
+    Some(problem.fix("correct the script; `kubectl gateway logs` for the Gateway shows each error"))
 }
 
 /// How many errors the scripts on the port of `listener` have raised lately, at all proxies.

@@ -1,4 +1,4 @@
-//! The services that a rule needs beside its backends, and the findings for those that are unavailable.
+//! The services that a rule needs beside its backends, and the problems for those that are unavailable.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,7 +8,8 @@ use gateway_api::raw_object::RawKind;
 use gateway_evidence::cause::Cause;
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::route::http::HttpRoute;
@@ -172,21 +173,21 @@ impl RuleDependency<'_> {
         RuleBackend::from_setting(rule.context, self.destination?.settings.first()?)
     }
 
-    /// The finding for when it is unavailable. `is_unresolved` means that Envoy has no endpoint for it.
-    pub(super) fn unavailable(&self, rule: &ServedRule<'_>, is_unresolved: bool) -> Finding {
+    /// The problem for when it is unavailable. `is_unresolved` means that Envoy has no endpoint for it.
+    pub(super) fn unavailable(&self, rule: &ServedRule<'_>, is_unresolved: bool) -> Problem {
         let (object, path) = self.owner(rule);
         let backend = self.backend(rule);
         let name = self.describe(backend.as_ref());
         let fix = format!("make {name} reachable from the Envoy proxies, or correct `{path}` of {object}");
-        let finding = self.consequence(object, &name).at(path).fix(fix);
+        let problem = self.consequence(object, &name).at(path).fix(fix);
 
         match backend {
             Some(backend) => match backends::unresolved(&backend) {
-                Some(unresolved) if is_unresolved => finding.fact("DNS", unresolved.cause),
-                _ => finding.fact("endpoints", list(addresses(backend.setting), "and")),
+                Some(unresolved) if is_unresolved => problem.fact("DNS", unresolved.cause),
+                _ => problem.fact("endpoints", list(addresses(backend.setting), "and")),
             },
-            None if is_unresolved => finding.fact("DNS", "the URL's host doesn't resolve"),
-            None => finding,
+            None if is_unresolved => problem.fact("DNS", "the URL's host doesn't resolve"),
+            None => problem,
         }
     }
 
@@ -204,32 +205,32 @@ impl RuleDependency<'_> {
         }
     }
 
-    /// The finding on `owner` that says what happens to requests while the service with this `name` is unavailable.
-    fn consequence(&self, owner: ReportedObject, name: &str) -> Finding {
+    /// The problem on `owner` that says what happens to requests while the service with this `name` is unavailable.
+    fn consequence(&self, owner: ReportedObject, name: &str) -> Problem {
         match self.cause {
             Some(Cause::Jwks) => {
                 let cause = format!("{name} (`remoteJWKS.uri`) can't be fetched or parsed");
-                catalogue::JWKS_UNAVAILABLE.found(owner, cause)
+                catalogue::JWKS_UNAVAILABLE.problem(owner, cause)
             }
             Some(_) => {
                 let cause = format!("{name} can't be reached, or responds too late or with an error");
-                catalogue::SERVICE_UNAVAILABLE.found(owner, cause)
+                catalogue::SERVICE_UNAVAILABLE.problem(owner, cause)
             }
             None if self.policy.is_some() => {
                 let cause = format!("requests pass unchecked: {name} is unavailable, and `failOpen` is set");
-                catalogue::SERVICE_BYPASSED.found(owner, cause)
+                catalogue::SERVICE_BYPASSED.problem(owner, cause)
             }
             // Only a mirror is neither required nor named by a policy.
             None => {
                 let cause = format!("{name} is unavailable, so it gets no copies of requests");
-                catalogue::SERVICE_BYPASSED.found(owner, cause)
+                catalogue::SERVICE_BYPASSED.problem(owner, cause)
             }
         }
     }
 }
 
-/// The finding for an external processor that responds too late.
-pub(super) fn slow_processor(rule: &ServedRule<'_>) -> Option<Finding> {
+/// The problem for an external processor that responds too late.
+pub(super) fn slow_processor(rule: &ServedRule<'_>) -> Option<Problem> {
     let service = for_route(rule.ir)
         .into_iter()
         .find(|service| service.cause == Some(Cause::ExtProc))?;
@@ -248,8 +249,11 @@ pub(super) fn slow_processor(rule: &ServedRule<'_>) -> Option<Finding> {
     let raise = Fix::set(&object, &path, format!("{}s", seconds.saturating_mul(2).clamp(2, 3600)));
 
     let cause = format!("the external processor doesn't respond within its `messageTimeout` of {limit}");
-    let finding = catalogue::SERVICE_UNAVAILABLE.found(object, cause).at(path).fix(raise);
-    Some(finding.fix("find out why the processor is slow, or can't be reached"))
+    let problem = catalogue::SERVICE_UNAVAILABLE
+        .problem(object, cause)
+        .at(path)
+        .fix(raise);
+    Some(problem.fix("find out why the processor is slow, or can't be reached"))
 }
 
 /// The clusters of the services that each policy names, with their fleets.

@@ -5,7 +5,7 @@ use gateway_evidence::grpc_status;
 use gateway_evidence::history::OutcomeKey;
 use gateway_evidence::requests::{OutcomeGroup, RequestOutcome, RuleRequests};
 use gateway_findings::distribution::{Distribution, Stage, Stop};
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 use gateway_findings::words::{age, list};
 
 /// `503`, or `gRPC status UNAVAILABLE`.
@@ -216,7 +216,7 @@ fn are_the_latest(requests: &RuleRequests, responses: &OutcomeGroup) -> bool {
 }
 
 /// Adds when `responses` were seen, and Envoy's own words for them.
-pub(super) fn with_evidence(finding: Finding, responses: &OutcomeGroup) -> Finding {
+pub(super) fn with_evidence(problem: Problem, responses: &OutcomeGroup) -> Problem {
     let OutcomeGroup {
         outcome,
         first,
@@ -231,7 +231,7 @@ pub(super) fn with_evidence(finding: Finding, responses: &OutcomeGroup) -> Findi
     } else {
         format!("from {began} ago until {ended} ago")
     };
-    let mut finding = finding.fact("seen", seen);
+    let mut problem = problem.fact("seen", seen);
 
     let mut logged = vec![
         outcome.flags.as_str(),
@@ -240,12 +240,12 @@ pub(super) fn with_evidence(finding: Finding, responses: &OutcomeGroup) -> Findi
     ];
     logged.retain(|field| !field.is_empty());
     if !logged.is_empty() {
-        finding = finding.fact("Envoy", logged.join(" "));
+        problem = problem.fact("Envoy", logged.join(" "));
     }
 
     let endpoints = list(endpoints, "and");
     if !endpoints.is_empty() {
-        finding = finding.fact("sent to", endpoints);
+        problem = problem.fact("sent to", endpoints);
     }
-    finding
+    problem
 }

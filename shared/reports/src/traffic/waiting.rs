@@ -12,7 +12,8 @@ use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{
 };
 use gateway_evidence::live::{AdminFacts, MaybeKnown};
 use gateway_findings::catalogue::{self, FindingType};
-use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::list;
 use gateway_xds::table::{ResourceType, XdsResources};
 use gateway_xds::{dns_names, plain_name};
@@ -35,18 +36,18 @@ const SECRET_FIX: &str = "create the secret, or start the SDS server that provid
 const HEALTH_FIX: &str = "make the endpoints respond to the health check, or lower `healthCheck.active.timeout`";
 const RETRY_FIX: &str = "retry in a moment; `kubectl gateway proxies` shows what the proxy has received";
 
-/// The `findings` of the proxy `node`, where those about warming resources say what Envoy waits for.
+/// The `problems` of the proxy `node`, where those about warming resources say what Envoy waits for.
 pub(crate) fn with_causes(
     context: &ExplainContext<'_>,
     ir_key: &str,
     generated: &GeneratedResources,
     node: &str,
     admin: &AdminFacts,
-    mut findings: Vec<Finding>,
-) -> Vec<Finding> {
-    let Some(first) = findings.first() else { return findings };
+    mut problems: Vec<Problem>,
+) -> Vec<Problem> {
+    let Some(first) = problems.first() else { return problems };
     let Ok(table) = context.table(ir_key) else {
-        return findings;
+        return problems;
     };
     let proxy = WaitingProxy {
         context,
@@ -58,32 +59,31 @@ pub(crate) fn with_causes(
     };
 
     if is_starting(admin) {
-        let mut finding = proxy.blocked_start();
+        let mut problem = proxy.blocked_start();
         // A proxy without listeners isn't ready, so the others get all requests.
         if another_listens(context, ir_key) {
-            finding.severity = Severity::Warning;
+            problem.severity = Severity::Warning;
         }
-        return vec![finding];
+        return vec![problem];
     }
 
-    replace_findings(&mut findings, catalogue::CLUSTER_WARMING, || proxy.warming_cluster());
-    replace_findings(&mut findings, catalogue::NO_HEALTHY_ENDPOINT, || {
+    replace_problems(&mut problems, catalogue::CLUSTER_WARMING, || proxy.warming_cluster());
+    replace_problems(&mut problems, catalogue::NO_HEALTHY_ENDPOINT, || {
         proxy.unresolved_clusters()
     });
-    replace_findings(&mut findings, catalogue::LISTENER_WARMING, || proxy.warming_listener());
-    findings
+    replace_problems(&mut problems, catalogue::LISTENER_WARMING, || proxy.warming_listener());
+    problems
 }
 
-/// Replaces all `findings` of one type with the one that `explain` gives, which comes first and keeps their severity.
-fn replace_findings(findings: &mut Vec<Finding>, definition: FindingType, explain: impl FnOnce() -> Option<Finding>) {
-    let code = definition.code();
-    let Some(replaced) = findings.iter().find(|finding| finding.code == code) else {
+/// Replaces all `problems` of one type with the one that `explain` gives, which comes first and keeps their severity.
+fn replace_problems(problems: &mut Vec<Problem>, definition: FindingType, explain: impl FnOnce() -> Option<Problem>) {
+    let Some(replaced) = problems.iter().find(|problem| problem.code == definition) else {
         return;
     };
     let severity = replaced.severity;
     if let Some(explained) = explain() {
-        findings.retain(|finding| finding.code != code);
-        findings.insert(0, Finding { severity, ..explained });
+        problems.retain(|problem| problem.code != definition);
+        problems.insert(0, Problem { severity, ..explained });
     }
 }
 
@@ -98,10 +98,10 @@ struct WaitingProxy<'a> {
 }
 
 impl WaitingProxy<'_> {
-    /// The finding whose cause is `lead`, followed by what Envoy waits for.
-    fn finding(&self, definition: FindingType, lead: &str, reason: WaitReason) -> Finding {
+    /// The problem whose cause is `lead`, followed by what Envoy waits for.
+    fn problem(&self, definition: FindingType, lead: &str, reason: WaitReason) -> Problem {
         definition
-            .found(self.subject.clone(), format!("{lead} waits for {}", reason.what))
+            .problem(self.subject.clone(), format!("{lead} waits for {}", reason.what))
             .fact("proxy", self.node)
             .fix(reason.fix)
     }
@@ -112,28 +112,28 @@ impl WaitingProxy<'_> {
         clusters_wait(self.context, self.table, warming)
     }
 
-    /// The finding for a proxy that still initializes its clusters.
-    fn blocked_start(&self) -> Finding {
+    /// The problem for a proxy that still initializes its clusters.
+    fn blocked_start(&self) -> Problem {
         let general = start_wait(self.context, self.table, self.node, self.admin);
         // Name only the object's own clusters if they wait for the same kind of thing.
         let reason = match self.own_clusters_wait() {
             Some(specific) if specific.fix == general.fix => specific,
             _ => general,
         };
-        self.finding(
+        self.problem(
             catalogue::LISTENER_WARMING,
             "Envoy doesn't listen yet, because it",
             reason,
         )
     }
 
-    fn warming_cluster(&self) -> Option<Finding> {
+    fn warming_cluster(&self) -> Option<Problem> {
         let reason = self.own_clusters_wait()?;
-        Some(self.finding(catalogue::CLUSTER_WARMING, "a cluster is still warming: Envoy", reason))
+        Some(self.problem(catalogue::CLUSTER_WARMING, "a cluster is still warming: Envoy", reason))
     }
 
-    /// The finding for the clusters without a healthy endpoint, if all of them wait for DNS.
-    fn unresolved_clusters(&self) -> Option<Finding> {
+    /// The problem for the clusters without a healthy endpoint, if all of them wait for DNS.
+    fn unresolved_clusters(&self) -> Option<Problem> {
         let mut unresolved = Vec::new();
         for name in &self.generated.clusters {
             let Some(count) = self.admin.endpoints.get(name) else {
@@ -152,16 +152,16 @@ impl WaitingProxy<'_> {
             what: format!("DNS to resolve {}", hostnames(self.context, unresolved.iter())),
             fix: DNS_FIX,
         };
-        Some(self.finding(catalogue::NO_HEALTHY_ENDPOINT, "Envoy has no endpoint: it", reason))
+        Some(self.problem(catalogue::NO_HEALTHY_ENDPOINT, "Envoy has no endpoint: it", reason))
     }
 
-    /// The finding for the first listener that is warming and has no active version.
-    fn warming_listener(&self) -> Option<Finding> {
+    /// The problem for the first listener that is warming and has no active version.
+    fn warming_listener(&self) -> Option<Problem> {
         let mut warming = self.generated.listeners.intersection(&self.admin.warming_listeners);
         let name = warming.find(|name| !self.admin.active_listeners.contains(name))?;
         let reason = listener_wait(self.context, self.table, self.admin, name)?;
         let lead = format!("listener {name} is still warming: it");
-        Some(self.finding(catalogue::LISTENER_WARMING, &lead, reason))
+        Some(self.problem(catalogue::LISTENER_WARMING, &lead, reason))
     }
 }
 
@@ -344,8 +344,8 @@ pub(crate) fn without_secrets(
     generated: &GeneratedResources,
     admin: &AdminFacts,
     subject: &ReportedObject,
-) -> Vec<Finding> {
-    let mut findings = Vec::new();
+) -> Vec<Problem> {
+    let mut problems = Vec::new();
     for name in &generated.listeners {
         if admin.active_listeners.contains(name)
             && let Some(secret) = first_missing_secret(table, name)
@@ -353,14 +353,14 @@ pub(crate) fn without_secrets(
             let cause =
                 format!("listener {name} closes the TLS connections that need secret {secret}, which doesn't exist");
             let fix = "correct the EnvoyPatchPolicy or extension server that refers to the secret or removes it";
-            let finding = catalogue::NOT_LOADED.found(subject.clone(), cause).fix(fix);
-            findings.push(Finding {
+            let problem = catalogue::NOT_LOADED.problem(subject.clone(), cause).fix(fix);
+            problems.push(Problem {
                 severity: Severity::Warning,
-                ..finding
+                ..problem
             });
         }
     }
-    findings
+    problems
 }
 
 /// The name of the first secret of a `listener` that the agent should serve and doesn't.
@@ -495,7 +495,7 @@ mod tests {
             table.of_mut(kind).insert(Arc::new(from_json(kind, resource).unwrap()));
             without_secrets(&table, &generated, &admin, &subject)
                 .into_iter()
-                .map(|finding| finding.cause)
+                .map(|problem| problem.cause)
                 .collect()
         };
         let cause = "listener x closes the TLS connections that need secret a, which doesn't exist";

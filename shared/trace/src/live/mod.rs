@@ -6,7 +6,7 @@ use gateway_findings::catalogue::LISTENER_UNREACHABLE;
 use gateway_findings::report::{Finding, ReportedObject, Severity};
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::provenance::source_object;
-use gateway_reports::traffic::findings::finding_for_request;
+use gateway_reports::traffic::problems::problem_for_request;
 use gateway_reports::traffic::rule::ServedRule;
 use gateway_translate::decision::RouteKind;
 use gateway_xds::request_log::RequestLogLine;
@@ -241,12 +241,12 @@ fn finding_from_log(context: &ExplainContext<'_>, trace: &Trace, result: &ProbeR
         return None;
     }
 
-    let mut finding = finding_for_request(&rule, &line)?;
+    let mut finding = problem_for_request(&rule, &line)?;
     if rule.route.kind == RouteKind::Grpc && !trace.request.is_grpc() {
         let fix = "trace a grpc:// or grpcs:// URL: this request isn't a valid gRPC call";
         finding.fix.insert(0, fix.into());
     }
-    Some(finding)
+    Some(finding.into())
 }
 
 /// The result of a request in terms of our objects, compared with the prediction `predicted`.

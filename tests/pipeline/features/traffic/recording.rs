@@ -20,7 +20,7 @@ use gateway_pipeline_tests::pipeline::Pipeline;
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::sources::Sources;
 use gateway_reports::layers;
-use gateway_reports::traffic::findings::rule_findings;
+use gateway_reports::traffic::problems::rule_findings;
 use gateway_xds::table::{ResourceType, XdsResources};
 
 const FLEET: &str = "infra/edge";

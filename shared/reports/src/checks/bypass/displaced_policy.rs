@@ -4,8 +4,8 @@ use gateway_api::raw_object::RawKind::SecurityPolicy;
 use gateway_api::raw_object::{RawId, RawObject};
 use gateway_findings::catalogue::PROTECTION_DISPLACED;
 use gateway_findings::fix::Fix;
+use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::Finding;
 use gateway_findings::words::list;
 use gateway_translate::decision::ParentOutcome;
 use serde_json::Value;
@@ -20,8 +20,8 @@ const BROWSER_FIELDS: [&str; 2] = ["cors", "csrf"];
 /// The fields that decide who may send requests.
 const ACCESS_FIELDS: [&str; 6] = ["apiKeyAuth", "basicAuth", "jwt", "oidc", "extAuth", "authorization"];
 
-/// The finding if such a policy applies to `rule`. A policy without settings is a deliberate exemption.
-pub(crate) fn finding(rule: &ServedRule<'_>) -> Option<Finding> {
+/// The problem if such a policy applies to `rule`. A policy without settings is a deliberate exemption.
+pub(crate) fn problem(rule: &ServedRule<'_>) -> Option<Problem> {
     let security = rule.ir.security.as_deref()?;
     if security.cors.is_none() && security.csrf.is_none() {
         return None;
@@ -86,7 +86,7 @@ fn authorizes_everyone(policy: &RawObject) -> bool {
     allows(policy.spec.pointer("/authorization/defaultAction")) && rules.all(|rule| allows(rule.get("action")))
 }
 
-fn displacement(rule: &ServedRule<'_>, policy: &RawObject, displaced: &RawObject, can_merge: bool) -> Option<Finding> {
+fn displacement(rule: &ServedRule<'_>, policy: &RawObject, displaced: &RawObject, can_merge: bool) -> Option<Problem> {
     let mut lost = set_fields(displaced, &ACCESS_FIELDS);
     if authorizes_everyone(displaced) {
         lost.retain(|field| *field != "authorization");
@@ -111,10 +111,10 @@ fn displacement(rule: &ServedRule<'_>, policy: &RawObject, displaced: &RawObject
     } else {
         format!("copy {} from SecurityPolicy {}", quoted(&lost), displaced.id.key).into()
     };
-    let finding = PROTECTION_DISPLACED
-        .found(subject, cause)
+    let problem = PROTECTION_DISPLACED
+        .problem(subject, cause)
         .at(format!("spec.{}", own.first()?))
         .fix(fix)
         .fix("if the requests are meant to be public, set `authorization: {defaultAction: Allow}`");
-    Some(finding)
+    Some(problem)
 }

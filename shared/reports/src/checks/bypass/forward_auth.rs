@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use gateway_api::raw_object::RawKind::EnvoyExtensionPolicy;
 use gateway_api::raw_object::{RawId, RawObject};
 use gateway_findings::catalogue::UNSAFE_FORWARD_AUTH;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_translate::decision::{ParentDecision, RouteFragment};
 use gateway_translate::policies::forward_auth::{self, ForwardAuthEntry};
 
@@ -15,12 +16,12 @@ use crate::traffic::rule::ServedRule;
 const STATUS_EDIT: &str = r#"add `and not response["grpc-status"]` after `status:match("^2")`"#;
 const HEADER_EDIT: &str = r#"add `and not name:match("^x%-envoy%-")` after `name:sub(1, 1) ~= ":"`"#;
 
-/// The findings for the scripts that run for `route` under `parent`.
-pub(crate) fn route_findings(
+/// The problems for the scripts that run for `route` under `parent`.
+pub(crate) fn route_problems(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     parent: &ParentDecision,
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     let mut owners = BTreeSet::new();
     for rule in ServedRule::at_parent(context, route, parent) {
         if let Some(setting) = rule.setting(EnvoyExtensionPolicy, "spec.lua") {
@@ -28,30 +29,30 @@ pub(crate) fn route_findings(
         }
     }
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for owner in owners {
         let id = RawId {
             kind: EnvoyExtensionPolicy,
             key: owner.object_key(),
         };
         if let Some(policy) = context.outcome.resources.raw_objects().with_id(&id) {
-            findings.extend(policy_findings(context, &owner, policy));
+            problems.extend(policy_problems(context, &owner, policy));
         }
     }
-    findings
+    problems
 }
 
-/// The findings for the scripts of the EnvoyExtensionPolicy `subject`.
-pub(crate) fn policy_findings(
+/// The problems for the scripts of the EnvoyExtensionPolicy `subject`.
+pub(crate) fn policy_problems(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     policy: &RawObject,
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     let entries = forward_auth::entries(policy, &context.outcome.resources);
-    entries.iter().filter_map(|entry| finding(subject, entry)).collect()
+    entries.iter().filter_map(|entry| problem(subject, entry)).collect()
 }
 
-fn finding(policy: &ReportedObject, entry: &ForwardAuthEntry<'_>) -> Option<Finding> {
+fn problem(policy: &ReportedObject, entry: &ForwardAuthEntry<'_>) -> Option<Problem> {
     let mut flaws = Vec::new();
     let mut edits = Vec::new();
     if entry.script.admits_failed_calls() {
@@ -71,10 +72,10 @@ fn finding(policy: &ReportedObject, entry: &ForwardAuthEntry<'_>) -> Option<Find
         None => ("inline", policy.to_string()),
     };
     let cause = format!("the forward authentication script in {place} {}", flaws.join(", and "));
-    let finding = UNSAFE_FORWARD_AUTH
-        .found(policy.clone(), cause)
+    let problem = UNSAFE_FORWARD_AUTH
+        .problem(policy.clone(), cause)
         .at(format!("spec.lua[{}].{field}", entry.index))
         .fix(format!("in {place}, {}", edits.join(", and ")))
         .fix("replace the script with the one that `kubectl gateway convert` writes now");
-    Some(finding)
+    Some(problem)
 }

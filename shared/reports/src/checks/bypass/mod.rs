@@ -7,7 +7,7 @@ pub(super) mod forward_auth;
 mod other_ports;
 mod path_spellings;
 
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::metadata::ResourceMetadata;
@@ -19,29 +19,29 @@ use super::paths::{forwards, has_conditions, literal_path, matches_path, routes_
 use crate::facts::ExplainContext;
 use crate::traffic::rule::ServedRule;
 
-/// The findings for the protected rules of `route` under `parent`, in the fleet `ir_key`.
-pub(super) fn findings(
+/// The problems for the protected rules of `route` under `parent`, in the fleet `ir_key`.
+pub(super) fn problems(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     parent: &ParentDecision,
     ir_key: &str,
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     let Some(xds) = context.outcome.translation.xds.get(ir_key) else {
         return Vec::new();
     };
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for rule in ServedRule::at_parent(context, route, parent) {
-        for finding in rule_findings(&rule, ir_key, &xds.http) {
-            if !findings.contains(&finding) {
-                findings.push(finding);
+        for problem in rule_problems(&rule, ir_key, &xds.http) {
+            if !problems.contains(&problem) {
+                problems.push(problem);
             }
         }
     }
-    findings
+    problems
 }
 
-/// The findings for one rule, given all HTTP `listeners` of its fleet.
-fn rule_findings(rule: &ServedRule<'_>, ir_key: &str, listeners: &[HttpListener]) -> Vec<Finding> {
+/// The problems for one rule, given all HTTP `listeners` of its fleet.
+fn rule_problems(rule: &ServedRule<'_>, ir_key: &str, listeners: &[HttpListener]) -> Vec<Problem> {
     let Some(listener) = listeners
         .iter()
         .find(|listener| listener.core.name == *rule.listener.ir_name)
@@ -53,10 +53,10 @@ fn rule_findings(rule: &ServedRule<'_>, ir_key: &str, listeners: &[HttpListener]
         return Vec::new();
     }
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     if requires_credentials {
         let open = open_routes(rule, ir_key, listener, &rule.ir.hostname);
-        findings.extend(path_spellings::finding(rule, listener, &open));
+        problems.extend(path_spellings::problem(rule, listener, &open));
     }
 
     // Another port is safe if it asks for a client certificate too. Only a verified one replaces credentials.
@@ -69,8 +69,8 @@ fn rule_findings(rule: &ServedRule<'_>, ir_key: &str, listeners: &[HttpListener]
         let has_open_route = is_first_route_open(rule, ir_key, other, hostname)?;
         Some(has_open_route && other.certificate_requirement() < sufficient_certificate)
     };
-    findings.extend(other_ports::finding(rule, listener, listeners, is_open));
-    findings
+    problems.extend(other_ports::problem(rule, listener, listeners, is_open));
+    problems
 }
 
 /// The routes with `hostname` at `listener` that reach a backend of `rule` without credentials.

@@ -3,20 +3,20 @@
 use std::collections::BTreeSet;
 
 use gateway_findings::catalogue::OPEN_ON_ANOTHER_PORT;
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 use gateway_ir::listener::http::HttpListener;
 
 use crate::checks::paths::matching_domains;
 use crate::traffic::rule::ServedRule;
 
-/// The finding for `rule` at the listener `protected`. `is_open` says whether a listener's routes for a hostname let the
+/// The problem for `rule` at the listener `protected`. `is_open` says whether a listener's routes for a hostname let the
 /// rule's requests in, and gives `None` if it has no such routes.
-pub(super) fn finding(
+pub(super) fn problem(
     rule: &ServedRule<'_>,
     protected: &HttpListener,
     listeners: &[HttpListener],
     is_open: impl Fn(&HttpListener, &str) -> Option<bool>,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let protected_port = protected.core.external_port;
     let mut other_ports: BTreeSet<u32> = listeners.iter().map(|listener| listener.core.external_port).collect();
     other_ports.remove(&protected_port);
@@ -30,9 +30,9 @@ pub(super) fn finding(
          without them",
         rule.index
     );
-    let finding = OPEN_ON_ANOTHER_PORT.found(rule.subject(), cause);
+    let problem = OPEN_ON_ANOTHER_PORT.problem(rule.subject(), cause);
     Some(
-        finding
+        problem
             .at(format!("spec.rules[{}]", rule.index))
             .fix(OPEN_ON_ANOTHER_PORT.fix),
     )

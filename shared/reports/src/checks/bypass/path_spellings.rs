@@ -3,20 +3,20 @@
 
 use gateway_api::client_traffic_policy::requests::PathEscapedSlashAction;
 use gateway_findings::catalogue::OPEN_BY_PATH_SPELLING;
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 
 use crate::traffic::rule::ServedRule;
 
-/// The finding for `rule`, given the routes of its host that reach its backend without credentials.
-pub(super) fn finding(rule: &ServedRule<'_>, listener: &HttpListener, open: &[&HttpRoute]) -> Option<Finding> {
+/// The problem for `rule`, given the routes of its host that reach its backend without credentials.
+pub(super) fn problem(rule: &ServedRule<'_>, listener: &HttpListener, open: &[&HttpRoute]) -> Option<Problem> {
     let mut open_prefixes = open.iter().filter_map(|route| prefix(route));
     let way = open_prefixes.find_map(|open_prefix| way_around(rule.ir, listener, open_prefix))?;
     let cause = format!("rule {} requires credentials, but {way}", rule.index);
-    let finding = OPEN_BY_PATH_SPELLING.found(rule.subject(), cause);
+    let problem = OPEN_BY_PATH_SPELLING.problem(rule.subject(), cause);
     Some(
-        finding
+        problem
             .at(format!("spec.rules[{}]", rule.index))
             .fix(OPEN_BY_PATH_SPELLING.fix),
     )

@@ -5,7 +5,8 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::certificate::{ExpiringCertificate, expiring_in_bundle, expiring_in_chain, in_pem};
 use gateway_findings::catalogue::CERTIFICATE_EXPIRES;
-use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::{age, list};
 use gateway_ir::destination::{DestinationSetting, RouteDestination};
 use gateway_ir::tls::TlsConfig;
@@ -50,12 +51,12 @@ fn now(context: &ExplainContext<'_>) -> Option<i64> {
     context.live.and_then(|live| live.now).or(translated_at)
 }
 
-/// The findings for the certificates and the client CAs of `listener`.
-pub(crate) fn listener_findings(
+/// The problems for the certificates and the client CAs of `listener`.
+pub(crate) fn listener_problems(
     context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     if !listener.ready || listener.listener.tls.is_none() {
         return Vec::new();
     }
@@ -68,19 +69,19 @@ pub(crate) fn listener_findings(
         return Vec::new();
     };
     let owner = context.subject(listener.parent.kind.kind(), &listener.parent.key);
-    tls_findings(context, tls, Role::ClientCa, &owner)
+    tls_problems(context, tls, Role::ClientCa, &owner)
 }
 
-/// The findings for the certificates that a Route uses under `parent`, at its listeners and towards its backends.
-pub(in crate::checks) fn route_findings(
+/// The problems for the certificates that a Route uses under `parent`, at its listeners and towards its backends.
+pub(in crate::checks) fn route_problems(
     context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     parent: &ParentDecision,
-) -> Vec<Finding> {
-    let mut findings = Vec::new();
+) -> Vec<Problem> {
+    let mut problems = Vec::new();
     for (decision, _, routes) in parent.attachments() {
         if let Some(listener) = gateway.listener(&decision.ir_name) {
-            findings.extend(listener_findings(context, gateway, listener));
+            problems.extend(listener_problems(context, gateway, listener));
         }
         let mut destinations: Vec<&RouteDestination> = Vec::new();
         for route in routes {
@@ -91,20 +92,20 @@ pub(in crate::checks) fn route_findings(
                     .filter_map(|service| service.destination),
             );
         }
-        findings.extend(backend_findings(context, decision, &destinations));
+        problems.extend(backend_problems(context, decision, &destinations));
     }
     for (decision, route) in parent.layer4_routes() {
-        findings.extend(backend_findings(context, decision, route.destination().as_slice()));
+        problems.extend(backend_problems(context, decision, route.destination().as_slice()));
     }
-    without_duplicates(findings)
+    without_duplicates(problems)
 }
 
-/// The findings on `subject`, which is `object`, if it holds a certificate in use.
-pub(crate) fn holder_findings(
+/// The problems on `subject`, which is `object`, if it holds a certificate in use.
+pub(crate) fn holder_problems(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     object: &AnyObject,
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     let Some(now) = now(context) else { return Vec::new() };
     if !values(object).iter().any(|pem| expiring_in_chain(pem, now).is_some()) {
         return Vec::new();
@@ -112,61 +113,61 @@ pub(crate) fn holder_findings(
 
     // Only its use shows whether it is served, and whether another CA replaces it.
     let translation = &context.outcome.translation;
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for gateway in translation.fleets.values().flat_map(|fleet| &fleet.gateways) {
         for listener in &gateway.listeners {
-            findings.extend(listener_findings(context, gateway, listener));
+            problems.extend(listener_problems(context, gateway, listener));
         }
     }
     for parent in translation.routes.values().flat_map(|route| &route.parents) {
         if let ParentOutcome::Ours { gateway, .. } = &parent.outcome
             && let Some(gateway) = translation.gateway(gateway)
         {
-            findings.extend(route_findings(context, gateway, parent));
+            problems.extend(route_problems(context, gateway, parent));
         }
     }
-    findings.retain(|finding| finding.object == *subject);
-    without_duplicates(findings)
+    problems.retain(|problem| problem.object == *subject);
+    without_duplicates(problems)
 }
 
-fn without_duplicates(findings: Vec<Finding>) -> Vec<Finding> {
+fn without_duplicates(problems: Vec<Problem>) -> Vec<Problem> {
     let mut distinct = Vec::new();
-    for finding in findings {
-        if !distinct.contains(&finding) {
-            distinct.push(finding);
+    for problem in problems {
+        if !distinct.contains(&problem) {
+            distinct.push(problem);
         }
     }
     distinct
 }
 
-/// The findings for the backends of `destinations`, and for those in the shared clusters of `listener`.
-fn backend_findings(
+/// The problems for the backends of `destinations`, and for those in the shared clusters of `listener`.
+fn backend_problems(
     context: &ExplainContext<'_>,
     listener: &ListenerDecision,
     destinations: &[&RouteDestination],
-) -> Vec<Finding> {
+) -> Vec<Problem> {
     let mut settings: Vec<&DestinationSetting> = Vec::new();
     for destination in destinations {
         settings.extend(&destination.settings);
     }
     settings.extend(listener.clusters.iter().filter_map(|cluster| cluster.setting.as_ref()));
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for setting in settings {
         if let Some(upstream) = &setting.tls
             && let Some(backend) = &setting.metadata
         {
             let owner = context.subject(&backend.kind, &ObjectKey::new(&backend.namespace, &backend.name));
-            findings.extend(tls_findings(context, &upstream.tls, Role::BackendCa, &owner));
+            problems.extend(tls_problems(context, &upstream.tls, Role::BackendCa, &owner));
         }
     }
-    findings
+    problems
 }
 
-/// The findings for the certificates of `tls`, which are the settings of `owner`. Its CAs have the role `ca_role`.
-fn tls_findings(context: &ExplainContext<'_>, tls: &TlsConfig, ca_role: Role, owner: &ReportedObject) -> Vec<Finding> {
+/// The problems for the certificates of `tls`, which are the settings of `owner`. Its CAs have the role `ca_role`.
+fn tls_problems(context: &ExplainContext<'_>, tls: &TlsConfig, ca_role: Role, owner: &ReportedObject) -> Vec<Problem> {
     let Some(now) = now(context) else { return Vec::new() };
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for (role, chains) in [
         (Role::Listener, &tls.certificates),
         (Role::Client, &tls.client_certificates),
@@ -178,7 +179,7 @@ fn tls_findings(context: &ExplainContext<'_>, tls: &TlsConfig, ca_role: Role, ow
                     Some((namespace, name)) => context.subject("Secret", &ObjectKey::new(namespace, name)),
                     None => owner.clone(),
                 };
-                findings.push(finding(context, secret, role, &expiring));
+                problems.push(problem(context, secret, role, &expiring));
             }
         }
     }
@@ -188,9 +189,9 @@ fn tls_findings(context: &ExplainContext<'_>, tls: &TlsConfig, ca_role: Role, ow
         && let Some(expiring) = expiring_in_bundle(bundle.certificate.as_slice(), now)
     {
         let holder = ca_holder(context, &expiring, &owner.namespace).unwrap_or_else(|| owner.clone());
-        findings.push(finding(context, holder, ca_role, &expiring));
+        problems.push(problem(context, holder, ca_role, &expiring));
     }
-    findings
+    problems
 }
 
 /// The values of `object` that may be PEM files.
@@ -233,12 +234,12 @@ fn ca_holder(context: &ExplainContext<'_>, expiring: &ExpiringCertificate, names
     None
 }
 
-fn finding(
+fn problem(
     context: &ExplainContext<'_>,
     holder: ReportedObject,
     role: Role,
     expiring: &ExpiringCertificate,
-) -> Finding {
+) -> Problem {
     let ExpiringCertificate {
         certificate,
         seconds_left,
@@ -267,13 +268,13 @@ fn finding(
         list(&certificate.names, "and"),
         certificate.issuer
     );
-    let mut finding = CERTIFICATE_EXPIRES
-        .found(holder, cause)
+    let mut problem = CERTIFICATE_EXPIRES
+        .problem(holder, cause)
         .fact("certificate", description)
         .fix(fix);
     // The cluster may have a renewed certificate, and unchanged files must keep passing a pipeline.
     if context.live.is_none() && context.cluster_read().is_none() {
-        finding.severity = Severity::Info;
+        problem.severity = Severity::Info;
     }
-    finding
+    problem
 }

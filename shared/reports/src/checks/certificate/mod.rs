@@ -5,7 +5,7 @@ pub(crate) mod expiry;
 use gateway_api::gateway_api::gateway::listener::ProtocolType;
 use gateway_evidence::certificate::{covers, in_pem};
 use gateway_findings::catalogue::CERTIFICATE_FOR_ANOTHER_NAME;
-use gateway_findings::report::Finding;
+use gateway_findings::problem::{Lookup, Problem};
 use gateway_findings::words::list;
 use gateway_translate::decision::ParentDecision;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
@@ -30,14 +30,14 @@ fn certificate_names(context: &ExplainContext<'_>, listener: &ListenerContext) -
     if names.is_empty() { None } else { Some(names) }
 }
 
-/// The finding for a listener whose certificates, which are for `names`, aren't valid for `hostname`.
-fn mismatch_finding(
+/// The problem for a listener whose certificates, which are for `names`, aren't valid for `hostname`.
+fn mismatch_problem(
     context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
     names: &[String],
     hostname: &str,
-) -> Option<Finding> {
+) -> Option<Problem> {
     if names.iter().any(|name| covers(name, hostname)) {
         return None;
     }
@@ -52,31 +52,32 @@ fn mismatch_finding(
         listener.listener.name,
         list(names, "and")
     );
-    let finding = CERTIFICATE_FOR_ANOTHER_NAME
-        .found(parent, cause)
+    let problem = CERTIFICATE_FOR_ANOTHER_NAME
+        .problem(parent, cause)
+        .resting_on(names.iter().cloned().chain([hostname.to_owned()]).map(Lookup::Hostname))
         .at(format!("spec.listeners[{index}].tls.certificateRefs"))
         .fix(format!("use a certificate for {hostname}, or correct the hostname"));
-    Some(finding)
+    Some(problem)
 }
 
-/// The finding for a listener whose certificates don't fit its own hostname.
-pub(crate) fn listener_finding(
+/// The problem for a listener whose certificates don't fit its own hostname.
+pub(crate) fn listener_problem(
     context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let hostname = listener.listener.hostname.as_deref()?;
     let names = certificate_names(context, listener)?;
-    mismatch_finding(context, gateway, listener, &names, hostname)
+    mismatch_problem(context, gateway, listener, &names, hostname)
 }
 
-/// A finding for each listener whose certificates don't fit a hostname of the Route.
-pub(super) fn route_findings(
+/// A problem for each listener whose certificates don't fit a hostname of the Route.
+pub(super) fn route_problems(
     context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     parent: &ParentDecision,
-) -> Vec<Finding> {
-    let mut findings = Vec::new();
+) -> Vec<Problem> {
+    let mut problems = Vec::new();
     for (decision, _, routes) in parent.attachments() {
         let Some(listener) = gateway.listener(&decision.ir_name) else {
             continue;
@@ -89,11 +90,11 @@ pub(super) fn route_findings(
         let listener_hostname = listener.listener.hostname.as_deref();
         let route_hostnames = routes.iter().map(|route| &*route.hostname);
         for hostname in listener_hostname.into_iter().chain(route_hostnames) {
-            if let Some(finding) = mismatch_finding(context, gateway, listener, &names, hostname) {
-                findings.push(finding);
+            if let Some(problem) = mismatch_problem(context, gateway, listener, &names, hostname) {
+                problems.push(problem);
                 break;
             }
         }
     }
-    findings
+    problems
 }

@@ -1,4 +1,4 @@
-//! Findings for proxies that don't start and rollouts that are stuck: the cause, the EnvoyProxy's field and the fix.
+//! Problems for proxies that don't start and rollouts that are stuck: the cause, the EnvoyProxy's field and the fix.
 
 #[cfg(test)]
 mod tests;
@@ -7,37 +7,38 @@ use gateway_api::kubernetes::metadata::Object as _;
 use gateway_api::status::rollout::{FailingPod, FailureReason, RolloutFailure, path_if_set};
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::shell::ShellCommand;
 
 use crate::facts::{ExplainContext, manifest_of};
 
 /// The warning that the fleet's rollout is stuck. Routes are served as before, so they don't get it.
-pub(super) fn stuck(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject) -> Option<Finding> {
+pub(super) fn stuck(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject) -> Option<Problem> {
     let failure = context.infra(ir_key)?.rollout.as_ref()?;
     if failure.stuck.is_none() || !configures_proxies(subject) {
         return None;
     }
-    let finding = catalogue::ROLLOUT_STUCK.found(subject.clone(), format!("proxies of {ir_key}: {failure}"));
+    let problem = catalogue::ROLLOUT_STUCK.problem(subject.clone(), format!("proxies of {ir_key}: {failure}"));
     let risk = if failure.reason == FailureReason::NotApplied {
         "the proxies keep serving, but their Kubernetes objects don't have all of the current settings"
     } else {
         "the earlier proxies keep serving, but a proxy that is deleted or evicted may not be replaced"
     };
-    Some(with_failure(context, ir_key, finding, failure).fact("risk", risk))
+    Some(with_failure(context, ir_key, problem, failure).fact("risk", risk))
 }
 
 fn configures_proxies(subject: &ReportedObject) -> bool {
     ["Gateway", "GatewayClass", "EnvoyProxy"].contains(&subject.kind.as_str())
 }
 
-/// Adds the evidence and the fixes for `failure` to `finding`, and moves it to the EnvoyProxy's field if one is set.
+/// Adds the evidence and the fixes for `failure` to `problem`, and moves it to the EnvoyProxy's field if one is set.
 pub(super) fn with_failure(
     context: &ExplainContext<'_>,
     ir_key: &str,
-    mut finding: Finding,
+    mut problem: Problem,
     failure: &RolloutFailure,
-) -> Finding {
+) -> Problem {
     let RolloutFailure {
         reason,
         cause: _,
@@ -47,24 +48,24 @@ pub(super) fn with_failure(
         stuck: _,
     } = failure;
     if let Some(message) = message {
-        finding = finding.fact("message", message);
+        problem = problem.fact("message", message);
     }
 
     let advice = advice(*reason);
-    finding = match written_field(context, ir_key, fields) {
-        Some((proxy, path)) if configures_proxies(&finding.object) || context.may_name_object(&proxy) => {
+    problem = match written_field(context, ir_key, fields) {
+        Some((proxy, path)) if configures_proxies(&problem.object) || context.may_name_object(&proxy) => {
             let fix = format!("{advice}: see `{path}` of {proxy}");
-            finding.object = proxy;
-            finding.at(path).fix(fix)
+            problem.object = proxy;
+            problem.at(path).fix(fix)
         }
-        Some((_, path)) => finding.fix(format!("{advice}: see `{path}` of the Gateway's EnvoyProxy")),
-        None => finding.fix(advice_for_defaults(failure)),
+        Some((_, path)) => problem.fix(format!("{advice}: see `{path}` of the Gateway's EnvoyProxy")),
+        None => problem.fix(advice_for_defaults(failure)),
     };
 
     if let Some(pod) = pod {
-        finding = finding.fix(Fix::command(command(*reason, pod).to_string()));
+        problem = problem.fix(Fix::command(command(*reason, pod).to_string()));
     }
-    finding
+    problem
 }
 
 /// The advice for a failure that no field of an EnvoyProxy causes. It says where the default can be changed.

@@ -14,9 +14,10 @@ use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_evidence::live::{AdminFacts, EndpointCount, InfraFacts, MaybeKnown, ProxyFacts};
 use gateway_evidence::requests::RuleId;
 use gateway_evidence::service::ServiceState;
-use gateway_findings::catalogue::{self, FindingType, has_code};
+use gateway_findings::catalogue::{self, FindingType};
 use gateway_findings::distribution::Distribution;
-use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity};
+use gateway_findings::problem::{LayerResult, Problem};
+use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::{count, list};
 use gateway_ir::destination::BackendCluster;
 use gateway_xds::plain_name;
@@ -28,13 +29,13 @@ use super::{endpoints, processes, rollout};
 use crate::facts::ExplainContext;
 use crate::facts::index::XdsIndex;
 use crate::facts::provenance::{GeneratedResources, Provenance};
-use crate::facts::suppression::acknowledged_findings;
+use crate::facts::suppression::acknowledged_problems;
 use crate::traffic::waiting;
 
 /// What the proxies of all fleets show about an object's resources.
 #[derive(Default)]
 struct ProxyObservations<'a> {
-    findings: Vec<Finding>,
+    problems: Vec<Problem>,
     /// Why a part of the evidence is missing.
     unknown_reasons: Vec<String>,
     /// How many connected proxies have responded to a query.
@@ -67,7 +68,7 @@ struct FleetResources<'a> {
 }
 
 /// The traffic layer for the resources generated from `subject`.
-pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> Layer {
+pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> LayerResult {
     let mut observed = ProxyObservations::default();
     for (ir_key, generated) in provenance {
         let proxies = match proxies(context, ir_key) {
@@ -76,8 +77,8 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
         };
         observed.add_fleet(&FleetResources::new(context, subject, ir_key, generated), proxies);
     }
-    match rate_limits::findings(context, provenance, subject, is_of_one_route(subject)) {
-        Ok(findings) => observed.findings.extend(findings),
+    match rate_limits::problems(context, provenance, subject, is_of_one_route(subject)) {
+        Ok(problems) => observed.problems.extend(problems),
         Err(reason) => observed.unknown_reasons.push(reason),
     }
     observed.unknown_reasons.extend(requests::log_gaps(context, provenance));
@@ -85,18 +86,18 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
         .unknown_reasons
         .extend(requests::why_inconclusive(context, subject, provenance));
 
-    let request_findings = requests::findings(context, subject, provenance, !is_of_one_route(subject));
-    let findings = merge_findings(request_findings, std::mem::take(&mut observed.findings));
-    let findings = acknowledged_findings(context, subject, findings);
+    let request_problems = requests::problems(context, subject, provenance, !is_of_one_route(subject));
+    let problems = merge_problems(request_problems, std::mem::take(&mut observed.problems));
+    let problems = acknowledged_problems(context, subject, problems);
     let mut stages = requests::distributions(context, subject, provenance);
     observed.add_open_requests(subject, &mut stages);
 
-    let layer = if let Some(error) = findings.iter().find(|finding| finding.severity == Severity::Error) {
-        Layer::no(LayerName::Warming, error.cause.clone(), Vec::new())
+    let layer = if let Some(error) = problems.iter().find(|problem| problem.severity == Severity::Error) {
+        LayerResult::no(LayerName::Warming, error.cause.clone(), Vec::new())
     } else if !observed.unknown_reasons.is_empty() {
-        Layer::unknown(LayerName::Warming, &list(&observed.unknown_reasons, "and"))
+        LayerResult::unknown(LayerName::Warming, &list(&observed.unknown_reasons, "and"))
     } else if observed.queried == 0 {
-        Layer::unknown(LayerName::Warming, "no connected proxy can be queried")
+        LayerResult::unknown(LayerName::Warming, "no connected proxy can be queried")
     } else {
         let mut summary = observed.describe(provenance);
         // The counts of a Route itself have no listener.
@@ -104,29 +105,29 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
         if !has_own_counts && let Some(note) = requests::idle_note(context, subject, provenance) {
             summary = format!("{summary}; {note}");
         }
-        for note in requests::past_notes(context, subject, provenance, &findings) {
+        for note in requests::past_notes(context, subject, provenance, &problems) {
             summary = format!("{summary}; {note}");
         }
         if let Some(why) = observed.unread_processes {
             summary = format!("{summary}; restarts are unknown, because {why}");
         }
-        Layer::yes(LayerName::Warming, summary)
+        LayerResult::yes(LayerName::Warming, summary)
     };
-    Layer {
-        findings,
+    LayerResult {
+        problems,
         stages,
         ..layer
     }
 }
 
-/// The findings from the request log and from the proxies, the most severe first. The former name the cause, so they
+/// The problems from the request log and from the proxies, the most severe first. The former name the cause, so they
 /// replace those of the latter that have the same code.
-fn merge_findings(from_requests: Vec<Finding>, mut from_proxies: Vec<Finding>) -> Vec<Finding> {
-    from_proxies.retain(|finding| from_requests.iter().all(|better| better.code != finding.code));
-    let mut findings = from_requests;
-    findings.extend(from_proxies);
-    findings.sort_by_key(|finding| finding.severity);
-    findings
+fn merge_problems(from_requests: Vec<Problem>, mut from_proxies: Vec<Problem>) -> Vec<Problem> {
+    from_proxies.retain(|problem| from_requests.iter().all(|better| better.code != problem.code));
+    let mut problems = from_requests;
+    problems.extend(from_proxies);
+    problems.sort_by_key(|problem| problem.severity);
+    problems
 }
 
 impl<'a> ProxyObservations<'a> {
@@ -148,15 +149,15 @@ impl<'a> ProxyObservations<'a> {
             ..
         } = *fleet;
         if let Some(infra) = context.infra(ir_key) {
-            self.findings.extend(infra_findings(context, ir_key, infra, subject));
-            match service::findings(context, ir_key, subject, &generated.listeners) {
-                Ok(findings) => self.findings.extend(findings),
+            self.problems.extend(infra_problems(context, ir_key, infra, subject));
+            match service::problems(context, ir_key, subject, &generated.listeners) {
+                Ok(problems) => self.problems.extend(problems),
                 Err(reason) => self.unknown_reasons.push(reason),
             }
-            // These findings quote the change that isn't applied.
+            // These problems quote the change that isn't applied.
             let about_service = [catalogue::NO_SERVICE, catalogue::LISTENER_UNREACHABLE];
-            if infra.unapplied.is_none() || !self.findings.iter().any(|found| has_code(found, &about_service)) {
-                self.findings.extend(rollout::stuck(context, ir_key, subject));
+            if infra.unapplied.is_none() || !self.problems.iter().any(|found| about_service.contains(&found.code)) {
+                self.problems.extend(rollout::stuck(context, ir_key, subject));
             }
             if let Some(MaybeKnown::Is(ServiceState::Present(service))) = &infra.service {
                 self.access_notes.extend(service::access_notes(service));
@@ -170,7 +171,7 @@ impl<'a> ProxyObservations<'a> {
     fn add_proxy(&mut self, fleet: &FleetResources<'_>, node: &str, admin: &'a AdminFacts) {
         self.queried += 1;
         self.healthy_endpoints.extend(fleet.healthy_endpoints(admin));
-        self.findings.extend(fleet.proxy_findings(node, admin));
+        self.problems.extend(fleet.proxy_problems(node, admin));
         for (cluster, load) in &admin.loads {
             if fleet.generated.clusters.contains(cluster) && !fleet.context.has_several_routes(fleet.ir_key, cluster) {
                 self.in_flight = self.in_flight.saturating_add(load.in_flight);
@@ -178,9 +179,9 @@ impl<'a> ProxyObservations<'a> {
             }
         }
 
-        let mut missing_secrets = fleet.missing_secret_findings(admin);
-        missing_secrets.retain(|finding| !self.findings.contains(finding));
-        self.findings.extend(missing_secrets);
+        let mut missing_secrets = fleet.missing_secret_problems(admin);
+        missing_secrets.retain(|problem| !self.problems.contains(problem));
+        self.problems.extend(missing_secrets);
     }
 
     /// Adds the requests that haven't ended to the counts of `subject` in `stages`, if it is a Route.
@@ -248,7 +249,7 @@ enum HealthSource {
     Counters,
 }
 
-/// What is wrong with a resource at a proxy: the type of finding, and its cause.
+/// What is wrong with a resource at a proxy: the type of problem, and its cause.
 type ResourceProblem = (FindingType, String);
 
 impl<'a> FleetResources<'a> {
@@ -318,21 +319,21 @@ impl<'a> FleetResources<'a> {
         healthy
     }
 
-    /// Findings for the resources that aren't ready at the proxy `node`.
-    fn proxy_findings(&self, node: &str, admin: &AdminFacts) -> Vec<Finding> {
-        let mut findings = Vec::new();
+    /// Problems for the resources that aren't ready at the proxy `node`.
+    fn proxy_problems(&self, node: &str, admin: &AdminFacts) -> Vec<Problem> {
+        let mut problems = Vec::new();
         for (definition, cause) in self.resource_problems(admin) {
-            findings.push(
+            problems.push(
                 definition
-                    .found(self.subject.clone(), cause)
+                    .problem(self.subject.clone(), cause)
                     .fact("proxy", node)
                     .fix(definition.fix),
             );
         }
         for cluster in &self.generated.clusters {
             if self.health_source(cluster) == HealthSource::Counters {
-                let failing = endpoints::findings(admin, cluster, self.subject);
-                findings.extend(failing.into_iter().map(|finding| finding.fact("proxy", node)));
+                let failing = endpoints::problems(admin, cluster, self.subject);
+                problems.extend(failing.into_iter().map(|problem| problem.fact("proxy", node)));
             }
         }
 
@@ -343,13 +344,13 @@ impl<'a> FleetResources<'a> {
                 catalogue::NO_HEALTHY_ENDPOINT,
                 catalogue::NO_CONNECTION,
             ];
-            for finding in &mut findings {
-                if has_code(finding, &about_backends) {
-                    finding.severity = Severity::Warning;
+            for problem in &mut problems {
+                if about_backends.contains(&problem.code) {
+                    problem.severity = Severity::Warning;
                 }
             }
         }
-        waiting::with_causes(self.context, self.ir_key, self.generated, node, admin, findings)
+        waiting::with_causes(self.context, self.ir_key, self.generated, node, admin, problems)
     }
 
     /// The listeners, route configurations and clusters that a proxy doesn't serve.
@@ -437,8 +438,8 @@ impl<'a> FleetResources<'a> {
         Some((catalogue::NO_HEALTHY_ENDPOINT, cause))
     }
 
-    /// Findings for the listeners of a Gateway, GatewayClass or ListenerSet that refer to a missing secret.
-    fn missing_secret_findings(&self, admin: &AdminFacts) -> Vec<Finding> {
+    /// Problems for the listeners of a Gateway, GatewayClass or ListenerSet that refer to a missing secret.
+    fn missing_secret_problems(&self, admin: &AdminFacts) -> Vec<Problem> {
         let Some(snapshot) = self.context.outcome.snapshots.get(self.ir_key) else {
             return Vec::new();
         };
@@ -481,30 +482,30 @@ fn is_of_one_route(subject: &ReportedObject) -> bool {
     !["Gateway", "GatewayClass", "ListenerSet"].contains(&subject.kind.as_str())
 }
 
-/// Findings for the proxies' infrastructure.
-fn infra_findings(
+/// Problems for the proxies' infrastructure.
+fn infra_problems(
     context: &ExplainContext<'_>,
     ir_key: &str,
     infra: &InfraFacts,
     subject: &ReportedObject,
-) -> Vec<Finding> {
-    let mut findings = Vec::new();
+) -> Vec<Problem> {
+    let mut problems = Vec::new();
     if let Some(hang) = processes::hang(infra, subject) {
-        findings.push(hang);
+        problems.push(hang);
     } else if infra.ready < infra.wanted {
-        findings.push(not_enough_proxies(context, ir_key, infra, subject));
+        problems.push(not_enough_proxies(context, ir_key, infra, subject));
     }
-    findings.extend(processes::restarts(infra, subject));
-    findings
+    problems.extend(processes::restarts(infra, subject));
+    problems
 }
 
-/// The finding for a fleet that has fewer ready proxies than it should.
+/// The problem for a fleet that has fewer ready proxies than it should.
 fn not_enough_proxies(
     context: &ExplainContext<'_>,
     ir_key: &str,
     infra: &InfraFacts,
     subject: &ReportedObject,
-) -> Finding {
+) -> Problem {
     let InfraFacts {
         wanted,
         ready,
@@ -524,21 +525,21 @@ fn not_enough_proxies(
     } else {
         format!("{} of {wanted} proxies of {ir_key} aren't ready", wanted - ready)
     };
-    let mut finding = catalogue::NOT_ENOUGH_PROXIES.found(subject.clone(), cause);
-    finding.severity = if is_unreachable {
+    let mut problem = catalogue::NOT_ENOUGH_PROXIES.problem(subject.clone(), cause);
+    problem.severity = if is_unreachable {
         Severity::Error
     } else {
         Severity::Warning
     };
 
     if let Some(failure) = rollout {
-        finding.cause = format!("{}: {}", finding.cause, failure.cause);
-        return rollout::with_failure(context, ir_key, finding, failure);
+        problem.cause = format!("{}: {}", problem.cause, failure.cause);
+        return rollout::with_failure(context, ir_key, problem, failure);
     }
     if let Some(trouble) = trouble {
-        finding = finding.fact("trouble", trouble);
+        problem = problem.fact("trouble", trouble);
     }
-    finding.fix(catalogue::NOT_ENOUGH_PROXIES.fix)
+    problem.fix(catalogue::NOT_ENOUGH_PROXIES.fix)
 }
 
 #[cfg(test)]
@@ -577,11 +578,11 @@ mod tests {
         }
     }
 
-    fn traffic_layer(admin: MaybeKnown<AdminFacts>) -> Layer {
+    fn traffic_layer(admin: MaybeKnown<AdminFacts>) -> LayerResult {
         layer_of_proxies(admin, 1, pieces())
     }
 
-    fn layer_of_proxies(admin: MaybeKnown<AdminFacts>, proxies: usize, generated: GeneratedResources) -> Layer {
+    fn layer_of_proxies(admin: MaybeKnown<AdminFacts>, proxies: usize, generated: GeneratedResources) -> LayerResult {
         let proxy = ProxyFacts {
             node: "envoy-a".to_owned(),
             connected: true,
@@ -640,12 +641,12 @@ mod tests {
     }
 
     #[test]
-    fn warming_unhealthy_and_unloaded_resources_each_get_their_finding() {
+    fn warming_unhealthy_and_unloaded_resources_each_get_their_problem() {
         let code = |admin| {
             traffic_layer(MaybeKnown::Is(admin))
-                .findings
+                .problems
                 .first()
-                .map(|finding| finding.code.clone())
+                .map(|problem| problem.code.code())
         };
         let warming = AdminFacts {
             active_listeners: Vec::new(),
@@ -703,10 +704,10 @@ mod tests {
                 "1 of 3 endpoints of cluster cart doesn't accept connections"
             )
         );
-        let finding = dead.findings.first().unwrap();
-        let evidence: Vec<&str> = finding.evidence.iter().map(|fact| fact.text.as_str()).collect();
+        let problem = dead.problems.first().unwrap();
+        let evidence: Vec<&str> = problem.evidence.iter().map(|fact| fact.text.as_str()).collect();
         assert_eq!(
-            (finding.code.as_str(), evidence),
+            (problem.code.code().as_str(), evidence),
             (
                 "EGX-5105",
                 vec![
@@ -738,10 +739,10 @@ mod tests {
             let outcome = PipelineOutput::default();
             let sources = Sources::default();
             let context = ExplainContext::new(&outcome, &sources, None);
-            let finding = infra_findings(&context, "infra/edge", &infra, &subject())
+            let problem = infra_problems(&context, "infra/edge", &infra, &subject())
                 .into_iter()
                 .next();
-            finding.map(|finding| finding.severity)
+            problem.map(|problem| problem.severity)
         };
         let error = Some(Severity::Error);
         let warning = Some(Severity::Warning);
@@ -754,7 +755,7 @@ mod tests {
     }
 
     #[test]
-    fn route_with_a_few_failures_and_no_success_in_a_sampled_log_is_unknown_without_a_finding() {
+    fn route_with_a_few_failures_and_no_success_in_a_sampled_log_is_unknown_without_a_problem() {
         const MANIFESTS: &str = "\
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
@@ -813,7 +814,7 @@ spec: {parentRefs: [{name: edge}], rules: [{}]}
 
         let unknown = layer_with(0);
         assert_eq!(
-            (unknown.verdict, unknown.findings.len()),
+            (unknown.verdict, unknown.problems.len()),
             (Verdict::Unknown, 0),
             "{unknown:?}"
         );

@@ -3,7 +3,8 @@
 
 use gateway_evidence::live::{AdminFacts, EndpointFailure, FailingEndpoint, MaybeKnown, ProxyFacts, RateLimitFacts};
 use gateway_findings::catalogue;
-use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::{ReportedObject, Severity};
 use gateway_xds::rate_limit_service::CLUSTER;
 
 use crate::facts::ExplainContext;
@@ -11,17 +12,17 @@ use crate::facts::provenance::Provenance;
 use crate::layers::delivery::proxies;
 use crate::layers::endpoints::{dead_endpoints, describe_failure};
 
-/// The findings on the rate limit service, if `provenance` uses it. `is_of_one_route` means that all of `subject`
+/// The problems on the rate limit service, if `provenance` uses it. `is_of_one_route` means that all of `subject`
 /// depends on the service.
 ///
 /// # Errors
 /// Why its state is unknown, worded to follow `unknown, because`.
-pub(super) fn findings(
+pub(super) fn problems(
     context: &ExplainContext<'_>,
     provenance: &Provenance,
     subject: &ReportedObject,
     is_of_one_route: bool,
-) -> Result<Vec<Finding>, String> {
+) -> Result<Vec<Problem>, String> {
     let uses_service = provenance.values().any(|generated| generated.counted);
     let service = context.live.and_then(|live| live.rate_limits.as_ref());
     let Some(RateLimitFacts {
@@ -35,37 +36,37 @@ pub(super) fn findings(
     if !uses_service {
         return Ok(Vec::new());
     }
-    let unavailable = |why: &str| unavailable_finding(subject, why, *fail_closed, is_of_one_route);
+    let unavailable = |why: &str| unavailable_problem(subject, why, *fail_closed, is_of_one_route);
 
     // What the proxies see is the best evidence.
     let clients = service_clients(context, provenance);
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for (node, admin) in &clients {
         if let Some(dead) = endpoints_if_unreachable(admin) {
-            let mut finding = unavailable(why_unreachable(&dead)).fact("proxy", *node);
+            let mut problem = unavailable(why_unreachable(&dead)).fact("proxy", *node);
             for endpoint in dead {
-                finding = finding.fact("endpoint", describe_failure(endpoint));
+                problem = problem.fact("endpoint", describe_failure(endpoint));
             }
-            findings.push(finding);
+            problems.push(problem);
         }
     }
-    if !findings.is_empty() {
-        return Ok(findings);
+    if !problems.is_empty() {
+        return Ok(problems);
     }
 
     // If no proxy has called the service yet, only its connection to the agent shows whether it runs.
     let is_untried = clients.iter().all(|(_, admin)| has_not_called_service(admin));
-    let finding = match (connected, refused) {
+    let problem = match (connected, refused) {
         (MaybeKnown::Is(0), _) if is_untried => unavailable("no rate limit service is connected"),
-        (MaybeKnown::Is(0), _) => outdated_finding(subject, "no rate limit service is connected to receive updates"),
-        (MaybeKnown::Is(_), Some(error)) => outdated_finding(
+        (MaybeKnown::Is(0), _) => outdated_problem(subject, "no rate limit service is connected to receive updates"),
+        (MaybeKnown::Is(_), Some(error)) => outdated_problem(
             subject,
             &format!("the rate limit service rejected its configuration: {error}"),
         ),
         (MaybeKnown::Unknown(reason), _) if is_untried => return Err(reason.clone()),
         (MaybeKnown::Is(_), None) | (MaybeKnown::Unknown(_), _) => return Ok(Vec::new()),
     };
-    Ok(vec![finding])
+    Ok(vec![problem])
 }
 
 /// The proxies that use the service for `provenance`, each with its admin data.
@@ -89,27 +90,27 @@ fn has_not_called_service(admin: &AdminFacts) -> bool {
     admin.requests.get(CLUSTER).is_some_and(|requests| requests.sent == 0)
 }
 
-/// The finding that the service doesn't work, because of `why`. It is an error if that fails all of `subject`.
-fn unavailable_finding(subject: &ReportedObject, why: &str, fail_closed: bool, is_of_one_route: bool) -> Finding {
+/// The problem that the service doesn't work, because of `why`. It is an error if that fails all of `subject`.
+fn unavailable_problem(subject: &ReportedObject, why: &str, fail_closed: bool, is_of_one_route: bool) -> Problem {
     let consequence = if fail_closed {
         "get status 500"
     } else {
         "aren't rate limited"
     };
     let cause = format!("{why}: requests with a global limit {consequence}");
-    let mut finding = catalogue::NOBODY_COUNTS.found(subject.clone(), cause);
-    finding.severity = if fail_closed && is_of_one_route {
+    let mut problem = catalogue::NOBODY_COUNTS.problem(subject.clone(), cause);
+    problem.severity = if fail_closed && is_of_one_route {
         Severity::Error
     } else {
         Severity::Warning
     };
-    finding.fix(catalogue::NOBODY_COUNTS.fix)
+    problem.fix(catalogue::NOBODY_COUNTS.fix)
 }
 
-/// The finding that the service may not have the current limits.
-fn outdated_finding(subject: &ReportedObject, cause: &str) -> Finding {
+/// The problem that the service may not have the current limits.
+fn outdated_problem(subject: &ReportedObject, cause: &str) -> Problem {
     catalogue::LIMITS_NOT_TOLD
-        .found(subject.clone(), cause)
+        .problem(subject.clone(), cause)
         .fix(catalogue::LIMITS_NOT_TOLD.fix)
 }
 
@@ -144,7 +145,7 @@ mod tests {
     use crate::facts::provenance::GeneratedResources;
     use crate::facts::sources::Sources;
 
-    /// The severity and cause of each finding, for `connected` services and a proxy with this `admin` data.
+    /// The severity and cause of each problem, for `connected` services and a proxy with this `admin` data.
     fn causes_for(
         connected: MaybeKnown<usize>,
         fail_closed: bool,
@@ -176,7 +177,7 @@ mod tests {
             counted: true,
             ..GeneratedResources::default()
         };
-        let found = findings(
+        let found = problems(
             &context,
             &Provenance::from([(Arc::from("infra/edge"), generated)]),
             &checkout_route(),
@@ -184,7 +185,7 @@ mod tests {
         )?;
         Ok(found
             .into_iter()
-            .map(|finding| (finding.severity, finding.cause))
+            .map(|problem| (problem.severity, problem.cause))
             .collect())
     }
 
@@ -205,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn connected_or_responding_rate_limit_service_has_no_finding() {
+    fn connected_or_responding_rate_limit_service_has_no_problem() {
         assert_eq!(causes_for(MaybeKnown::Is(1), true, admin(0, None)), Ok(Vec::new()));
         assert_eq!(
             causes_for(MaybeKnown::unknown("it comes back"), true, admin(5, None)),

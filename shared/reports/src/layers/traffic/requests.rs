@@ -1,4 +1,4 @@
-//! The part of layer 5 that recent traffic decides: which counts and findings concern an object.
+//! The part of layer 5 that recent traffic decides: which counts and problems concern an object.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,8 +11,9 @@ use gateway_evidence::questions::{Series, describe_rate};
 use gateway_evidence::requests::{RuleId, RuleRequests};
 use gateway_findings::catalogue;
 use gateway_findings::distribution::Distribution;
+use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::shell::ShellCommand;
 use gateway_findings::words::{age, count, list};
 use gateway_translate::decision::{ParentDecision, RouteKind};
@@ -20,10 +21,10 @@ use gateway_translate::engine::assembly::RouteId;
 
 use crate::facts::ExplainContext;
 use crate::facts::provenance::{GeneratedResources, Provenance};
-use crate::facts::traffic::{ListenerTraffic, RuleFinding};
-use crate::traffic::findings::{has_unknown_health, requests_of, rule_findings};
+use crate::facts::traffic::{ListenerTraffic, RuleProblem};
 use crate::traffic::history::rules_of;
 use crate::traffic::layer4::{tcp, udp};
+use crate::traffic::problems::{has_unknown_health, requests_of, rule_problems};
 use crate::traffic::rule::ServedRule;
 use crate::traffic::{listeners, stages};
 
@@ -112,67 +113,67 @@ fn is_idle(context: &ExplainContext<'_>, ir_key: &Arc<str>, route: &RouteId) -> 
     requests_of(context, ir_key, route).all(|(_, requests)| requests.total() == 0)
 }
 
-/// The findings about the traffic of `subject`. `is_parent` means that it is a Gateway, GatewayClass or ListenerSet.
-pub(super) fn findings(
+/// The problems about the traffic of `subject`. `is_parent` means that it is a Gateway, GatewayClass or ListenerSet.
+pub(super) fn problems(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     provenance: &Provenance,
     is_parent: bool,
-) -> Vec<Finding> {
-    let listener_findings = listener_traffic(context, subject, provenance)
+) -> Vec<Problem> {
+    let listener_problems = listener_traffic(context, subject, provenance)
         .into_iter()
-        .flat_map(|traffic| traffic.findings.iter().cloned());
+        .flat_map(|traffic| traffic.problems.iter().cloned());
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     if let Some(route) = route_id(subject) {
-        findings.extend(route_findings(context, &route, provenance));
-        findings.extend(listener_findings);
+        problems.extend(route_problems(context, &route, provenance));
+        problems.extend(listener_problems);
     } else if is_parent {
-        findings.extend(listener_findings);
-        findings.extend(failing_routes_finding(context, subject, provenance));
+        problems.extend(listener_problems);
+        problems.extend(failing_routes_problem(context, subject, provenance));
     } else {
-        // A policy or a backend gets the findings that blame it.
-        findings.extend(findings_that_blame(context, subject, provenance));
-        findings.extend(listener_findings.filter(|finding| is_same_object(&finding.object, subject)));
+        // A policy or a backend gets the problems that blame it.
+        problems.extend(problems_that_blame(context, subject, provenance));
+        problems.extend(listener_problems.filter(|problem| is_same_object(&problem.object, subject)));
         // Many Routes may fail for one reason.
-        findings.sort_by(|a, b| (&a.code, &a.path, a.severity).cmp(&(&b.code, &b.path, b.severity)));
-        findings.dedup_by(|a, b| a.code == b.code && a.path == b.path);
+        problems.sort_by(|a, b| (a.code.number, &a.path, a.severity).cmp(&(b.code.number, &b.path, b.severity)));
+        problems.dedup_by(|a, b| a.code == b.code && a.path == b.path);
     }
-    findings
+    problems
 }
 
-/// The findings about the traffic of those rules of `route` that `provenance` includes.
-fn route_findings(context: &ExplainContext<'_>, route: &RouteId, provenance: &Provenance) -> Vec<Finding> {
-    let Some(candidates) = rule_findings(context).get(route) else {
+/// The problems about the traffic of those rules of `route` that `provenance` includes.
+fn route_problems(context: &ExplainContext<'_>, route: &RouteId, provenance: &Provenance) -> Vec<Problem> {
+    let Some(candidates) = rule_problems(context).get(route) else {
         return Vec::new();
     };
-    let mut findings = Vec::new();
-    for RuleFinding {
-        ir_key, rule, finding, ..
+    let mut problems = Vec::new();
+    for RuleProblem {
+        ir_key, rule, problem, ..
     } in candidates
     {
         if provenance
             .get(ir_key)
             .is_some_and(|generated| includes_rule(generated, *rule))
         {
-            findings.push(finding.clone());
+            problems.push(problem.clone());
         }
     }
-    findings
+    problems
 }
 
-/// The finding that names the Routes of `parent` whose traffic has a problem.
-fn failing_routes_finding(
+/// The problem that names the Routes of `parent` whose traffic has a problem.
+fn failing_routes_problem(
     context: &ExplainContext<'_>,
     parent: &ReportedObject,
     provenance: &Provenance,
-) -> Option<Finding> {
-    let mut failing: Vec<(&RouteId, &Finding)> = Vec::new();
-    for (route, findings) in rule_findings(context) {
-        let in_fleet = findings.iter().filter(|found| provenance.contains_key(&found.ir_key));
+) -> Option<Problem> {
+    let mut failing: Vec<(&RouteId, &Problem)> = Vec::new();
+    for (route, problems) in rule_problems(context) {
+        let in_fleet = problems.iter().filter(|found| provenance.contains_key(&found.ir_key));
         let worst = in_fleet
-            .map(|found| &found.finding)
-            .min_by_key(|finding| finding.severity);
+            .map(|found| &found.problem)
+            .min_by_key(|problem| problem.severity);
         if let Some(worst) = worst
             && worst.severity != Severity::Info
             && is_route_of(context, route, parent)
@@ -194,14 +195,14 @@ fn failing_routes_finding(
     let Some(first) = routes.first() else {
         return Some(
             catalogue::ROUTES_FAIL
-                .found(parent.clone(), cause)
+                .problem(parent.clone(), cause)
                 .fix(catalogue::ROUTES_FAIL.fix),
         );
     };
     cause = format!("{cause}: {}", list(routes.iter().map(ReportedObject::to_string), "and"));
     let command = ShellCommand::explain(&first.kind, &first.namespace, &first.name);
-    let finding = catalogue::ROUTES_FAIL.found(parent.clone(), cause);
-    Some(finding.fix(format!("run `{command}`")).fix(catalogue::ROUTES_FAIL.fix))
+    let problem = catalogue::ROUTES_FAIL.problem(parent.clone(), cause);
+    Some(problem.fix(format!("run `{command}`")).fix(catalogue::ROUTES_FAIL.fix))
 }
 
 /// Whether the traffic of `route` concerns `parent`, whose proxies serve it. Merged Gateways share their proxies.
@@ -216,26 +217,26 @@ fn names_gateway(context: &ExplainContext<'_>, route: &RouteId, gateway: &Report
     route.is_some_and(|route| route.gateways().any(|parent| *parent == key))
 }
 
-/// The findings of all Routes in the fleets of `provenance` that are on `subject`, or have it as their backend.
-fn findings_that_blame(
+/// The problems of all Routes in the fleets of `provenance` that are on `subject`, or have it as their backend.
+fn problems_that_blame(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     provenance: &Provenance,
-) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for RuleFinding {
+) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for RuleProblem {
         ir_key,
         backend,
-        finding,
+        problem,
         ..
-    } in rule_findings(context).values().flatten()
+    } in rule_problems(context).values().flatten()
     {
         let is_its_backend = backend.as_ref().is_some_and(|backend| is_same_object(backend, subject));
-        if provenance.contains_key(ir_key) && (is_its_backend || is_same_object(&finding.object, subject)) {
-            findings.push(finding.clone());
+        if provenance.contains_key(ir_key) && (is_its_backend || is_same_object(&problem.object, subject)) {
+            problems.push(problem.clone());
         }
     }
-    findings
+    problems
 }
 
 /// Where the recent traffic of a Route, or of the listeners of a Gateway or ListenerSet, stopped.
@@ -493,7 +494,7 @@ pub(super) fn past_notes(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     provenance: &Provenance,
-    findings: &[Finding],
+    problems: &[Problem],
 ) -> Vec<String> {
     const LATELY_SECONDS: u64 = 30 * 60;
     let Some(past) = route_id(subject).and_then(|route| RoutePast::new(context, &route, provenance)) else {
@@ -512,7 +513,7 @@ pub(super) fn past_notes(
     }
 
     let mut notes = Vec::new();
-    let is_fine = findings.iter().all(|finding| finding.severity == Severity::Info);
+    let is_fine = problems.iter().all(|problem| problem.severity == Severity::Info);
     if is_fine && failed >= 3 && failed * 1000 > total {
         let command = ShellCommand::explain(&subject.kind, &subject.namespace, &subject.name).option("--since", "30m");
         notes.push(format!("{failed} failed earlier, see `{command}`"));

@@ -1,15 +1,15 @@
-//! Findings for a backend's 4xx and redirects whose likely cause is known: its own size limits, or the Host header.
+//! Problems for a backend's 4xx and redirects whose likely cause is known: its own size limits, or the Host header.
 
 use std::net::IpAddr;
 
 use gateway_evidence::requests::{OutcomeGroup, RuleRequests};
 use gateway_findings::catalogue::{NO_SUCCESS, TOO_LARGE};
 use gateway_findings::fix::Fix;
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 use gateway_translate::decision::RouteKind;
 use serde_json::json;
 
-use crate::traffic::backends::backend_finding;
+use crate::traffic::backends::backend_problem;
 use crate::traffic::refusals::filter_setting;
 use crate::traffic::rule::{RuleBackend, ServedRule};
 
@@ -20,18 +20,18 @@ const SIZE_LIMITS: [(u16, &str, &str); 3] = [
     (431, "request headers", "large_client_header_buffers"),
 ];
 
-/// The finding for `responses` from `backend`, among the rule's recent `requests`.
-pub(super) fn finding(
+/// The problem for `responses` from `backend`, among the rule's recent `requests`.
+pub(super) fn problem(
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
     requests: &RuleRequests,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let status = responses.outcome.status;
     if let Some((_, what, setting)) = SIZE_LIMITS.iter().find(|(known, _, _)| *known == status) {
         let does = format!("itself refuses large {what}: the limit is the backend's, and not the gateway's");
         let fix = format!("if your clients need that, raise the limit in the backend, such as `{setting}` of nginx");
-        return Some(backend_finding(TOO_LARGE, rule, backend, &does).fix(fix));
+        return Some(backend_problem(TOO_LARGE, rule, backend, &does).fix(fix));
     }
 
     // The successes of a rule with several backends may be those of the others.
@@ -50,8 +50,8 @@ fn external_name<'b>(backend: &RuleBackend<'b>) -> Option<&'b str> {
     (!is_in_cluster && !is_address).then_some(name)
 }
 
-/// The finding for a `backend` that responds with `status`, if it has a DNS name and gets another one as the Host.
-fn foreign_host(rule: &ServedRule<'_>, backend: &RuleBackend<'_>, status: u16) -> Option<Finding> {
+/// The problem for a `backend` that responds with `status`, if it has a DNS name and gets another one as the Host.
+fn foreign_host(rule: &ServedRule<'_>, backend: &RuleBackend<'_>, status: u16) -> Option<Problem> {
     let name = external_name(backend)?;
     let own_rewrite = backend
         .setting
@@ -73,8 +73,8 @@ fn foreign_host(rule: &ServedRule<'_>, backend: &RuleBackend<'_>, status: u16) -
         backend.object
     );
     let rewrite = hostname_rewrite(rule, name).with("if the backend serves only its own name");
-    let finding = NO_SUCCESS.found(rule.subject(), cause).at(rule.path("backendRefs"));
-    Some(finding.fix(rewrite))
+    let problem = NO_SUCCESS.problem(rule.subject(), cause).at(rule.path("backendRefs"));
+    Some(problem.fix(rewrite))
 }
 
 /// The fix that sends `name` as the Host.

@@ -1,11 +1,11 @@
-//! The finding for requests that a Lua script, a Wasm module or an external processor refuses.
+//! The problem for requests that a Lua script, a Wasm module or an external processor refuses.
 
 use gateway_api::raw_object::RawKind::{EnvoyExtensionPolicy, SecurityPolicy};
 use gateway_evidence::cause::Cause;
 use gateway_evidence::login_failure::LoginFailure;
 use gateway_evidence::requests::OutcomeGroup;
 use gateway_findings::catalogue::{ALL_DENIED, ENVOY_ERROR};
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 use gateway_findings::words::list;
 
 use crate::traffic::rule::{ServedRule, Setting};
@@ -50,8 +50,8 @@ fn senders(rule: &ServedRule<'_>, details: &str) -> Vec<(Setting, &'static str)>
     WITH_OWN_DETAILS.into_iter().filter_map(configured).collect()
 }
 
-/// The finding for `responses`, if an extension of `rule` sent them in place of the backend.
-pub(super) fn refusal(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option<Finding> {
+/// The problem for `responses`, if an extension of `rule` sent them in place of the backend.
+pub(super) fn refusal(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option<Problem> {
     let outcome = &responses.outcome;
     let definition = match responses.cause() {
         Cause::Denied | Cause::Rejected => ALL_DENIED,
@@ -64,5 +64,5 @@ pub(super) fn refusal(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option
     let names = list(senders.iter().map(|(_, name)| *name), "or");
     let cause = format!("{names} of {object} refuses requests with {}", stages::status(outcome));
     let fix = format!("if that isn't intended, correct the code or the settings in `{path}` of {object}");
-    Some(definition.found(object.clone(), cause).at(path).fix(fix))
+    Some(definition.problem(object.clone(), cause).at(path).fix(fix))
 }

@@ -1,4 +1,4 @@
-//! Findings for OIDC logins that the provider rejects, or that loop.
+//! Problems for OIDC logins that the provider rejects, or that loop.
 
 use std::sync::Arc;
 
@@ -8,15 +8,15 @@ use gateway_evidence::history::{Interval, TrafficCounts, add_intervals};
 use gateway_evidence::login_failure::LoginFailure;
 use gateway_evidence::requests::{MIN_STREAK, RequestOutcome, RuleId, RuleRequests, WINDOW_SECONDS};
 use gateway_findings::catalogue::{ALL_DENIED, LOGIN_LOOP, SERVICE_UNAVAILABLE};
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 
 use crate::traffic::rule::{ServedRule, Setting};
 
 /// The fewest logins that can show a loop. A browser follows about 20 redirects, which are 6 logins.
 const MIN_LOGINS: u64 = 5;
 
-/// The finding for logins with this `outcome`, if the provider has said what it rejects.
-pub(super) fn failed_login(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Option<Finding> {
+/// The problem for logins with this `outcome`, if the provider has said what it rejects.
+pub(super) fn failed_login(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Option<Problem> {
     let failure = LoginFailure::of(&outcome.details)?;
     let object = rule.setting(SecurityPolicy, "spec.oidc")?.object;
     let (definition, what, field, fix) = match failure {
@@ -45,7 +45,7 @@ pub(super) fn failed_login(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> O
     let cause = format!("the OIDC provider of {object} rejects {what}");
     Some(
         definition
-            .found(object, cause)
+            .problem(object, cause)
             .at(format!("spec.oidc.{field}"))
             .fix(fix),
     )
@@ -130,12 +130,12 @@ fn recent_intervals(rule: &ServedRule<'_>, ir_key: &Arc<str>) -> Option<Vec<Inte
     Some(add_intervals(&intervals))
 }
 
-/// The finding for `rule`, which has these recent `requests`, if clients log in again and again without getting further.
+/// The problem for `rule`, which has these recent `requests`, if clients log in again and again without getting further.
 pub(in crate::traffic) fn login_loop(
     rule: &ServedRule<'_>,
     ir_key: &Arc<str>,
     requests: &RuleRequests,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let oidc = rule.ir.security.as_ref()?.oidc.as_ref()?;
     let has_recovered = requests.streak.succeeded && requests.streak.length >= MIN_STREAK as u64;
     if has_recovered || !requests.others.iter().any(|group| group.cause() == Cause::Anonymous) {
@@ -160,9 +160,9 @@ pub(in crate::traffic) fn login_loop(
         "browsers drop cookies above 4,096 bytes: enable the runtime flag `OIDCTokenCookieChunking`, which needs Envoy \
          1.40, or make the provider issue smaller tokens"
     };
-    let finding = LOGIN_LOOP.found(object, cause).at(path).fix(size_fix);
+    let problem = LOGIN_LOOP.problem(object, cause).at(path).fix(size_fix);
     Some(
-        finding.fix("check that `cookieDomain` and `redirectURL` fit the Route's hostname, and that clients use HTTPS"),
+        problem.fix("check that `cookieDomain` and `redirectURL` fit the Route's hostname, and that clients use HTTPS"),
     )
 }
 

@@ -1,4 +1,4 @@
-//! The table from the cause of an outcome to its finding. The counts decide elsewhere whether there is one.
+//! The table from the cause of an outcome to its problem. The counts decide elsewhere whether there is one.
 
 mod backend_responses;
 mod exhaustion;
@@ -10,7 +10,8 @@ use gateway_evidence::cause::Cause;
 use gateway_evidence::live::AdminFacts;
 use gateway_evidence::requests::{OutcomeGroup, RequestOutcome, RuleRequests};
 use gateway_findings::catalogue;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_xds::request_log::RequestLogLine;
 
@@ -22,32 +23,32 @@ use super::rule::{RuleBackend, ServedRule};
 use super::{backend_tls, backends, limits, refusals, services};
 use crate::facts::ExplainContext;
 
-/// The finding for `responses`. For a cause without a finding of its own, it says where the requests stopped.
-pub(super) fn finding_for_outcome(
+/// The problem for `responses`. For a cause without a problem of its own, it says where the requests stopped.
+pub(super) fn problem_for_outcome(
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
     requests: &RuleRequests,
-) -> Finding {
-    match specific_finding(rule, backend, responses, requests) {
-        Some(finding) => finding,
+) -> Problem {
+    match specific_problem(rule, backend, responses, requests) {
+        Some(problem) => problem,
         None => limits::with_abandoned_retry(refusals::no_success(rule, backend, responses), rule, responses),
     }
 }
 
-/// The finding for `responses`, if there is more to say than their status. A failure always has one.
-pub(super) fn specific_finding(
+/// The problem for `responses`, if there is more to say than their status. A failure always has one.
+pub(super) fn specific_problem(
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
     requests: &RuleRequests,
-) -> Option<Finding> {
-    let finding = match by_cause(rule, backend, responses, requests) {
-        Some(finding) => finding,
+) -> Option<Problem> {
+    let problem = match by_cause(rule, backend, responses, requests) {
+        Some(problem) => problem,
         None if responses.failed => limits::envoy_error(rule, &responses.outcome),
         None => return None,
     };
-    Some(limits::with_abandoned_retry(finding, rule, responses))
+    Some(limits::with_abandoned_retry(problem, rule, responses))
 }
 
 fn by_cause(
@@ -55,16 +56,16 @@ fn by_cause(
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
     requests: &RuleRequests,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let cause = responses.cause();
     let outcome = &responses.outcome;
     if cause.is_failure()
-        && let Some(finding) = backends::routing_loop(rule)
+        && let Some(problem) = backends::routing_loop(rule)
     {
-        return Some(finding);
+        return Some(problem);
     }
-    if let Some(finding) = logins::failed_login(rule, outcome).or_else(|| extensions::refusal(rule, responses)) {
-        return Some(finding);
+    if let Some(problem) = logins::failed_login(rule, outcome).or_else(|| extensions::refusal(rule, responses)) {
+        return Some(problem);
     }
 
     let probe = backends::probe(rule.context, &responses.endpoints);
@@ -74,9 +75,9 @@ fn by_cause(
         Cause::ProxyExhausted => proxy_exhausted(rule.subject(), responses),
         Cause::Reset => {
             if let (Some(backend), Some(probe)) = (backend, probe)
-                && let Some(finding) = backend_tls::lacks_certificate(rule, backend, probe)
+                && let Some(problem) = backend_tls::lacks_certificate(rule, backend, probe)
             {
-                return Some(finding);
+                return Some(problem);
             }
             backends::reset(rule, backend, responses, requests.succeeded > 0)
         }
@@ -108,19 +109,19 @@ fn by_cause(
         Cause::RateLimited => refusals::rate_limited(rule, responses)?,
         Cause::PreflightRefused => refusals::preflight(rule, backend, outcome),
         Cause::ClientError | Cause::BadRequest | Cause::Redirect => {
-            backend_responses::finding(rule, backend, responses, requests)?
+            backend_responses::problem(rule, backend, responses, requests)?
         }
         _ => return None,
     })
 }
 
-/// The finding for responses that look as if a client caused them, if other evidence shows that the backend fails.
+/// The problem for responses that look as if a client caused them, if other evidence shows that the backend fails.
 pub(super) fn proven_backend_failure(
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
     admins: &[&AdminFacts],
-) -> Option<Finding> {
+) -> Option<Problem> {
     match responses.cause() {
         Cause::BadRequest => {
             let backend = backend?;
@@ -142,8 +143,8 @@ pub(super) fn service_backend(rule: &ServedRule<'_>, cause: Cause) -> Option<Rep
     Some(service.backend(rule)?.object)
 }
 
-/// The finding for one request that didn't succeed.
-pub fn finding_for_request(rule: &ServedRule<'_>, line: &RequestLogLine<'_>) -> Option<Finding> {
+/// The problem for one request that didn't succeed.
+pub fn problem_for_request(rule: &ServedRule<'_>, line: &RequestLogLine<'_>) -> Option<Problem> {
     let cause = Cause::of(line)?;
     let mut responses = OutcomeGroup {
         outcome: RequestOutcome::of(line, cause),
@@ -171,19 +172,19 @@ pub fn finding_for_request(rule: &ServedRule<'_>, line: &RequestLogLine<'_>) -> 
             | Cause::StalledStream
     );
     if cause.is_failure() || is_stopped_by_envoy {
-        specific_finding(rule, backend.as_ref(), &responses, &RuleRequests::default())
+        specific_problem(rule, backend.as_ref(), &responses, &RuleRequests::default())
     } else {
         // One such response may be what the client asked for.
         proven_backend_failure(rule, backend.as_ref(), &responses, &[])
     }
 }
 
-/// The finding for requests that Envoy rejects at `listeners`, before it chooses a Route.
+/// The problem for requests that Envoy rejects at `listeners`, before it chooses a Route.
 pub(super) fn at_listener(
     context: &ExplainContext<'_>,
     listeners: &[(&GatewayContext, &ListenerContext)],
     responses: &OutcomeGroup,
-) -> Option<Finding> {
+) -> Option<Problem> {
     match responses.cause() {
         Cause::RequestHeaders => request_headers::too_large(context, listeners.iter().copied(), &responses.outcome),
         Cause::Malformed | Cause::SlowClient => request_headers::rejected(context, listeners, &responses.outcome),
@@ -191,16 +192,16 @@ pub(super) fn at_listener(
     }
 }
 
-/// The finding for request headers over the limit of the rule's listener.
-fn headers_too_large(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Option<Finding> {
+/// The problem for request headers over the limit of the rule's listener.
+fn headers_too_large(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Option<Problem> {
     let fleets = rule.context.outcome.translation.fleets.values();
     let gateways = fleets.flat_map(|fleet| &fleet.gateways);
     let listeners = gateways.filter_map(|gateway| Some((&**gateway, gateway.listener(&rule.listener.ir_name)?)));
     request_headers::too_large(rule.context, listeners, outcome)
 }
 
-/// The finding for the service of `rule` that makes requests fail with `cause`.
-fn unavailable_service(rule: &ServedRule<'_>, cause: Cause) -> Option<Finding> {
+/// The problem for the service of `rule` that makes requests fail with `cause`.
+fn unavailable_service(rule: &ServedRule<'_>, cause: Cause) -> Option<Problem> {
     let mut candidates = services::for_route(rule.ir);
     candidates.retain(|service| service.cause == Some(cause));
 
@@ -214,11 +215,16 @@ fn unavailable_service(rule: &ServedRule<'_>, cause: Cause) -> Option<Finding> {
     Some(service.unavailable(rule, is_unresolved))
 }
 
-fn unavailable_rate_limit_service(rule: &ServedRule<'_>) -> Option<Finding> {
+fn unavailable_rate_limit_service(rule: &ServedRule<'_>) -> Option<Problem> {
     let definition = catalogue::NOBODY_COUNTS;
     let limit = rule.setting(RawKind::BackendTrafficPolicy, "spec.rateLimit.global")?;
     let cause = "the rate limit service or its Redis is unavailable, and `rateLimit.failClosed` is set";
-    Some(definition.found(limit.object, cause).at(limit.path).fix(definition.fix))
+    Some(
+        definition
+            .problem(limit.object, cause)
+            .at(limit.path)
+            .fix(definition.fix),
+    )
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The findings for lines that Envoy logs.
+//! The problems for lines that Envoy logs.
 
 use gateway_evidence::history::{RecordedRequest, RuleHistory, TimeSpent, TrafficHistory};
 use gateway_evidence::live::LiveEvidence;
@@ -87,8 +87,8 @@ impl Scene {
         }
     }
 
-    /// The finding for requests with this status and these flags, and with these details and this reason.
-    fn finding(&self, status_and_flags: &str, details_and_reason: &str) -> Finding {
+    /// The problem for requests with this status and these flags, and with these details and this reason.
+    fn problem(&self, status_and_flags: &str, details_and_reason: &str) -> Problem {
         let outcome = translate(decode::applied("f", &with_class(&self.manifests())));
         let sources = Sources::default();
         let live = LiveEvidence {
@@ -109,12 +109,12 @@ impl Scene {
             ..OutcomeGroup::default()
         };
         let backend = rule.backend(&responses);
-        finding_for_outcome(&rule, backend.as_ref(), &responses, &RuleRequests::default())
+        problem_for_outcome(&rule, backend.as_ref(), &responses, &RuleRequests::default())
     }
 }
 
-fn fixes(finding: &Finding) -> String {
-    let texts: Vec<&str> = finding.fix.iter().map(|fix| fix.text.as_str()).collect();
+fn fixes(problem: &Problem) -> String {
+    let texts: Vec<&str> = problem.fix.iter().map(|fix| fix.text.as_str()).collect();
     texts.join("; ")
 }
 
@@ -128,10 +128,10 @@ fn only_a_refused_connection_gets_the_advice_to_start_the_application() {
         ("Too_many_open_files", "EGX-5119", "too many open files"),
     ] {
         let logged = format!("upstream_reset_before_response_started immediate_connect_error:_{error}");
-        let finding = Scene::default().finding("503 UF", &logged);
-        assert_eq!(finding.code, code);
-        assert!(finding.cause.contains(words), "{}", finding.cause);
-        let advice = fixes(&finding);
+        let problem = Scene::default().problem("503 UF", &logged);
+        assert_eq!(problem.code.code(), code);
+        assert!(problem.cause.contains(words), "{}", problem.cause);
+        let advice = fixes(&problem);
         assert_eq!(
             advice.contains("start the application"),
             error == "Connection_refused",
@@ -142,9 +142,9 @@ fn only_a_refused_connection_gets_the_advice_to_start_the_application() {
 
 #[test]
 fn reset_with_an_unknown_reason_prints_it_and_changes_nothing() {
-    let finding = Scene::default().finding("503 UR", "upstream_reset_before_response_started{a_future_reason} -");
-    assert!(finding.cause.contains("a_future_reason"), "{}", finding.cause);
-    assert_eq!(fixes(&finding), "read the proxy's log: kubectl gateway logs");
+    let problem = Scene::default().problem("503 UR", "upstream_reset_before_response_started{a_future_reason} -");
+    assert!(problem.cause.contains("a_future_reason"), "{}", problem.cause);
+    assert_eq!(fixes(&problem), "read the proxy's log: kubectl gateway logs");
 }
 
 #[test]
@@ -154,52 +154,52 @@ fn timeout_is_raised_automatically_unless_other_requests_take_milliseconds() {
             earlier_milliseconds,
             ..Scene::default()
         };
-        let finding = scene.finding("504 UT", "response_timeout -");
+        let problem = scene.problem("504 UT", "response_timeout -");
         assert_eq!(
-            finding.fix.iter().any(|fix| fix.action.is_some()),
+            problem.fix.iter().any(|fix| fix.action.is_some()),
             is_raised,
-            "{finding:?}"
+            "{problem:?}"
         );
         assert_eq!(
-            finding.fix[0].text.contains("timeouts.request"),
+            problem.fix[0].text.contains("timeouts.request"),
             is_raised,
-            "{finding:?}"
+            "{problem:?}"
         );
     }
 }
 
 #[test]
 fn status_413_from_the_backend_names_the_backends_limit() {
-    let finding = Scene::default().finding("413 -", "via_upstream -");
+    let problem = Scene::default().problem("413 -", "via_upstream -");
     assert_eq!(
-        (finding.code.as_str(), finding.object.kind.as_str()),
+        (problem.code.code().as_str(), problem.object.kind.as_str()),
         ("EGX-5117", "Service")
     );
     assert!(
-        finding.cause.contains("the limit is the backend's"),
+        problem.cause.contains("the limit is the backend's"),
         "{}",
-        finding.cause
+        problem.cause
     );
 }
 
 #[test]
-fn forwarded_request_that_is_cancelled_within_a_second_gets_the_finding_for_waiting_clients() {
-    let finding = Scene::default().finding("0 DC", "downstream_remote_disconnect -");
-    assert_eq!(finding.cause, "clients disconnect while they wait for the backend");
+fn forwarded_request_that_is_cancelled_within_a_second_gets_the_problem_for_waiting_clients() {
+    let problem = Scene::default().problem("0 DC", "downstream_remote_disconnect -");
+    assert_eq!(problem.cause, "clients disconnect while they wait for the backend");
 }
 
 #[test]
-fn rate_limit_finding_names_the_limit() {
+fn rate_limit_problem_names_the_limit() {
     let limit = "rateLimit: {local: {rules: [{limit: {requests: 10, unit: Second}}]}}";
     let scene = Scene {
         policy: Some(("BackendTrafficPolicy", limit)),
         ..Scene::default()
     };
-    let finding = scene.finding("429 RL", "local_rate_limited -");
+    let problem = scene.problem("429 RL", "local_rate_limited -");
     assert!(
-        finding.cause.contains("local rate limit of 10 requests per second"),
+        problem.cause.contains("local rate limit of 10 requests per second"),
         "{}",
-        finding.cause
+        problem.cause
     );
 }
 
@@ -213,9 +213,9 @@ fn denial_of_many_addresses_has_no_advice_to_trust_x_forwarded_for() {
             clients: ClientSet(clients),
             ..Scene::default()
         };
-        let finding = scene.finding("403 -", "rbac_access_denied_matched_policy[DEFAULT] -");
-        assert!(!finding.fix[0].text.contains("X-Forwarded-For"), "{finding:?}");
-        assert_eq!(fixes(&finding).contains("X-Forwarded-For"), is_advised, "{finding:?}");
+        let problem = scene.problem("403 -", "rbac_access_denied_matched_policy[DEFAULT] -");
+        assert!(!problem.fix[0].text.contains("X-Forwarded-For"), "{problem:?}");
+        assert_eq!(fixes(&problem).contains("X-Forwarded-For"), is_advised, "{problem:?}");
     }
 }
 
@@ -228,7 +228,7 @@ fn refusal_with_unknown_details_is_on_the_external_processor() {
         )),
         ..Scene::default()
     };
-    let finding = scene.finding("403 -", "blocked_by_waf -");
-    assert_eq!(finding.object.kind, "EnvoyExtensionPolicy");
-    assert_eq!(finding.path.as_deref(), Some("spec.extProc"));
+    let problem = scene.problem("403 -", "blocked_by_waf -");
+    assert_eq!(problem.object.kind, "EnvoyExtensionPolicy");
+    assert_eq!(problem.path.as_deref(), Some("spec.extProc"));
 }

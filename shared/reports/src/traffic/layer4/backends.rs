@@ -2,24 +2,25 @@
 
 use std::sync::Arc;
 
-use gateway_findings::report::{Finding, Severity};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::Severity;
 use gateway_ir::destination::DestinationSetting;
 use gateway_translate::decision::{ParentDecision, RouteFragment};
 
 use crate::facts::ExplainContext;
 use crate::facts::provenance::only_cluster;
-use crate::facts::traffic::RuleFinding;
+use crate::facts::traffic::RuleProblem;
 use crate::traffic::rule::{RuleBackend, addresses, parents_in_fleet};
 
-/// `finding` about `backend`, for the only rule of a TCP, TLS or UDP Route. Its clients get no status.
-pub(super) fn only_rule_finding(ir_key: &Arc<str>, finding: Finding, backend: Option<RuleBackend<'_>>) -> RuleFinding {
-    RuleFinding {
+/// `problem` about `backend`, for the only rule of a TCP, TLS or UDP Route. Its clients get no status.
+pub(super) fn only_rule_problem(ir_key: &Arc<str>, problem: Problem, backend: Option<RuleBackend<'_>>) -> RuleProblem {
+    RuleProblem {
         ir_key: Arc::clone(ir_key),
         rule: 0,
         backend: backend.map(|backend| backend.object),
         status: Some(0),
-        stops_rule: finding.severity == Severity::Error,
-        finding,
+        stops_rule: problem.severity == Severity::Error,
+        problem,
     }
 }
 

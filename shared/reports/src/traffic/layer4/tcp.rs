@@ -1,4 +1,4 @@
-//! Findings for the connections of TCP and TLS Routes.
+//! Problems for the connections of TCP and TLS Routes.
 
 use std::borrow::Cow;
 
@@ -7,12 +7,13 @@ use gateway_evidence::cause::Cause;
 use gateway_evidence::questions::is_fixed;
 use gateway_evidence::requests::{OutcomeGroup, RuleId, RuleRequests, TrafficHealth};
 use gateway_findings::catalogue::{self, FindingType};
-use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::{ReportedObject, Severity};
 use gateway_translate::decision::RouteFragment;
 
-use super::backends::{Destination, only_rule_finding};
+use super::backends::{Destination, only_rule_problem};
 use crate::facts::ExplainContext;
-use crate::facts::traffic::RuleFinding;
+use crate::facts::traffic::RuleProblem;
 use crate::layers::endpoints::failing_endpoints;
 use crate::traffic::questions::past::RuleTraffic;
 use crate::traffic::questions::volume;
@@ -57,13 +58,13 @@ pub(in crate::traffic) fn endpoint_to_probe(
     configured.find(|address| short_replies.endpoints.contains(address))
 }
 
-/// The findings for the `connections` of `route` in one fleet.
-pub(in crate::traffic) fn rule_findings(
+/// The problems for the `connections` of `route` in one fleet.
+pub(in crate::traffic) fn rule_problems(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     id: &RuleId,
     connections: &RuleRequests,
-) -> Vec<RuleFinding> {
+) -> Vec<RuleProblem> {
     let ir_key = &id.ir_key;
     let connections = with_probes(context, connections);
     let destination = Destination::in_fleet(route, ir_key);
@@ -75,32 +76,32 @@ pub(in crate::traffic) fn rule_findings(
 
     let traffic = RuleTraffic::new(context, id, &connections, destination.settings.clone());
     let failures = traffic.failures();
-    let complete = |finding: Finding, group: &OutcomeGroup, onset: Option<u64>| {
+    let complete = |problem: Problem, group: &OutcomeGroup, onset: Option<u64>| {
         let backend = destination.backend(context, &group.endpoints);
-        let finding = traffic.with_onset_of(stages::with_evidence(finding, group), group, onset);
-        let finding =
-            history::with_last_change(finding, context, group, || involved_objects(&subject, backend.as_ref()));
-        only_rule_finding(ir_key, finding, backend)
+        let problem = traffic.with_onset_of(stages::with_evidence(problem, group), group, onset);
+        let problem =
+            history::with_last_change(problem, context, group, || involved_objects(&subject, backend.as_ref()));
+        only_rule_problem(ir_key, problem, backend)
     };
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     if let Some(outage) = traffic.unresolved_outage(failures)
         && is_current(&outage)
     {
-        let finding = history::not_recovered(subject.clone(), UNIT, &outage);
-        findings.push(only_rule_finding(ir_key, finding, None));
+        let problem = history::not_recovered(subject.clone(), UNIT, &outage);
+        problems.push(only_rule_problem(ir_key, problem, None));
     }
 
     for group in traffic.failed_groups(failures) {
         let backend = destination.backend(context, &group.endpoints);
-        let mut finding = finding_for_outcome(context, &subject, backend.as_ref(), &group);
-        finding.severity = if failures.health == TrafficHealth::Failing && is_current(&group) {
+        let mut problem = problem_for_outcome(context, &subject, backend.as_ref(), &group);
+        problem.severity = if failures.health == TrafficHealth::Failing && is_current(&group) {
             Severity::Error
         } else {
             Severity::Warning
         };
-        let finding = traffic.with_all_failures(with_share(finding, &connections, &group), UNIT, failures);
-        findings.push(complete(finding, &group, failures.onset));
+        let problem = traffic.with_all_failures(with_share(problem, &connections, &group), UNIT, failures);
+        problems.push(complete(problem, &group, failures.onset));
     }
 
     let others = connections
@@ -108,24 +109,24 @@ pub(in crate::traffic) fn rule_findings(
         .filter(|group| !group.failed && !is_fixed(group, &connections));
     for group in others.filter_map(|group| traffic.current(group)) {
         let backend = destination.backend(context, &group.endpoints);
-        if let Some(mut finding) = plain_backend_finding(context, &subject, backend.as_ref(), &group) {
+        if let Some(mut problem) = plain_backend_problem(context, &subject, backend.as_ref(), &group) {
             if connections.succeeded > 0 {
-                finding.severity = Severity::Warning;
+                problem.severity = Severity::Warning;
             }
-            findings.push(complete(with_share(finding, &connections, &group), &group, None));
+            problems.push(complete(with_share(problem, &connections, &group), &group, None));
         } else if let Some(concern) = traffic.concern(&group)
             && !concern.spares_usual_clients
         {
-            let mut finding = finding_for_outcome(context, &subject, backend.as_ref(), &group);
-            finding.severity = Severity::Warning;
-            let finding = history::with_earlier_share(with_share(finding, &connections, &group), &group, &concern);
-            findings.push(complete(finding, &group, concern.onset()));
+            let mut problem = problem_for_outcome(context, &subject, backend.as_ref(), &group);
+            problem.severity = Severity::Warning;
+            let problem = history::with_earlier_share(with_share(problem, &connections, &group), &group, &concern);
+            problems.push(complete(problem, &group, concern.onset()));
         }
     }
 
-    let stopped = volume::finding(subject.clone(), "connections", &traffic);
-    findings.extend(stopped.map(|finding| only_rule_finding(ir_key, finding, None)));
-    findings
+    let stopped = volume::problem(subject.clone(), "connections", &traffic);
+    problems.extend(stopped.map(|problem| only_rule_problem(ir_key, problem, None)));
+    problems
 }
 
 /// Whether a proxy's counters show a failing endpoint of `destination`, or no counters are known.
@@ -142,11 +143,11 @@ fn may_refuse_connections(context: &ExplainContext<'_>, ir_key: &str, destinatio
 }
 
 /// Adds how many of `connections` are in `group`.
-fn with_share(mut finding: Finding, connections: &RuleRequests, group: &OutcomeGroup) -> Finding {
+fn with_share(mut problem: Problem, connections: &RuleRequests, group: &OutcomeGroup) -> Problem {
     let share = stages::describe_share(UNIT, connections, group);
     let verb = if group.failed { "failed" } else { "ended that way" };
-    finding.cause = format!("{}; {share} {verb}", finding.cause);
-    finding
+    problem.cause = format!("{}; {share} {verb}", problem.cause);
+    problem
 }
 
 /// The Route and its backend, each with its kind.
@@ -166,31 +167,31 @@ fn blamed_backend(route: &ReportedObject, backend: Option<&RuleBackend<'_>>) -> 
     }
 }
 
-/// The finding for the short replies of a passthrough route, if a probe proves that the backend doesn't speak TLS.
-fn plain_backend_finding(
+/// The problem for the short replies of a passthrough route, if a probe proves that the backend doesn't speak TLS.
+fn plain_backend_problem(
     context: &ExplainContext<'_>,
     route: &ReportedObject,
     backend: Option<&RuleBackend<'_>>,
     group: &OutcomeGroup,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let probe = backends::probe(context, &group.endpoints)?;
     if group.cause() != Cause::ShortReply || !(probe.http1 || probe.h2c) {
         return None;
     }
     let (object, name) = blamed_backend(route, backend);
     let cause = format!("{name} doesn't speak TLS on this port, and the listener passes TLS through");
-    let mut finding = catalogue::WRONG_PROTOCOL.found(object, cause);
-    finding.path = backend.and_then(RuleBackend::address_path);
-    Some(finding.fix("use the backend's TLS port, or end TLS at the listener"))
+    let mut problem = catalogue::WRONG_PROTOCOL.problem(object, cause);
+    problem.path = backend.and_then(RuleBackend::address_path);
+    Some(problem.fix("use the backend's TLS port, or end TLS at the listener"))
 }
 
-/// The table from cause to finding.
-fn finding_for_outcome(
+/// The table from cause to problem.
+fn problem_for_outcome(
     context: &ExplainContext<'_>,
     route: &ReportedObject,
     backend: Option<&RuleBackend<'_>>,
     group: &OutcomeGroup,
-) -> Finding {
+) -> Problem {
     let (object, name) = blamed_backend(route, backend);
     match group.cause() {
         Cause::ShortReply => {
@@ -198,7 +199,7 @@ fn finding_for_outcome(
             with_standard_fix(catalogue::NO_REPLY, object, cause)
         }
         Cause::NoReply => catalogue::NO_REPLY
-            .found(object, format!("{name} sends nothing back"))
+            .problem(object, format!("{name} sends nothing back"))
             .fix("this is intended if the protocol has no replies")
             .fix(catalogue::NO_REPLY.fix),
         Cause::Connect => backends::unreachable(context, route.clone(), "spec.rules[0].backendRefs", backend, group),
@@ -212,19 +213,19 @@ fn finding_for_outcome(
             with_standard_fix(catalogue::NO_HEALTHY_ENDPOINT, object, cause)
         }),
         Cause::Overflow => catalogue::CIRCUIT_BREAKER
-            .found(
+            .problem(
                 route.clone(),
                 "the circuit breaker is open: `maxConnections` is reached",
             )
             .fix("scale the backend, or raise `spec.circuitBreaker.maxConnections` in a BackendTrafficPolicy"),
         Cause::IdleConnection => catalogue::NO_SUCCESS
-            .found(
+            .problem(
                 route.clone(),
                 "the idle timeout closes connections within a minute of their start",
             )
             .fix("if clients pause for longer, raise `spec.timeout.tcp.idleTimeout` in the ClientTrafficPolicy"),
         Cause::Denied => catalogue::ALL_DENIED
-            .found(
+            .problem(
                 route.clone(),
                 "an authorization rule or the default action of its SecurityPolicy denies connections",
             )
@@ -236,6 +237,6 @@ fn finding_for_outcome(
     }
 }
 
-fn with_standard_fix(definition: FindingType, object: ReportedObject, cause: String) -> Finding {
-    definition.found(object, cause).fix(definition.fix)
+fn with_standard_fix(definition: FindingType, object: ReportedObject, cause: String) -> Problem {
+    definition.problem(object, cause).fix(definition.fix)
 }

@@ -1,4 +1,4 @@
-//! Findings for the datagrams of UDP Routes. Envoy logs a UDP session only after its idle timeout, so counters decide.
+//! Problems for the datagrams of UDP Routes. Envoy logs a UDP session only after its idle timeout, so counters decide.
 
 use std::sync::Arc;
 
@@ -7,13 +7,14 @@ use gateway_evidence::health::{NEARLY_ALL_PERCENT, NOTABLE_PERCENT, is_at_least_
 use gateway_evidence::requests::MIN_STREAK;
 use gateway_findings::catalogue::{ALL_DENIED, NO_REPLY, NOT_RECOVERED};
 use gateway_findings::distribution::{Distribution, Stage, Stop};
-use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::list;
 use gateway_translate::decision::RouteFragment;
 
-use super::backends::{Destination, only_rule_finding};
+use super::backends::{Destination, only_rule_problem};
 use crate::facts::ExplainContext;
-use crate::facts::traffic::RuleFinding;
+use crate::facts::traffic::RuleProblem;
 use crate::traffic::rule::{RuleBackend, addresses};
 
 /// The latest datagrams to `destination`, at all proxies: the recent ones, or else the last.
@@ -83,36 +84,36 @@ pub(crate) fn distribution(context: &ExplainContext<'_>, route: &RouteFragment, 
     })
 }
 
-/// The finding for the datagrams of `route` in one fleet.
-pub(in crate::traffic) fn rule_finding(
+/// The problem for the datagrams of `route` in one fleet.
+pub(in crate::traffic) fn rule_problem(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     ir_key: &Arc<str>,
-) -> Option<RuleFinding> {
+) -> Option<RuleProblem> {
     let destination = Destination::in_fleet(route, ir_key);
     let counts = datagrams(context, ir_key, &destination);
     let subject = context.subject(route.kind.kind(), &route.key);
     let backend = destination.backend(context, &[]);
 
-    let finding = if counts.is_recent {
-        recent_datagrams_finding(subject, backend.as_ref(), &destination, counts)?
+    let problem = if counts.is_recent {
+        recent_datagrams_problem(subject, backend.as_ref(), &destination, counts)?
     } else if is_down(&destination, counts) {
         let cause = format!(
             "no datagram has got a reply since an outage: the last {} failed",
             counts.errors
         );
         NOT_RECOVERED
-            .found(subject, cause)
+            .problem(subject, cause)
             .fix("send a datagram; the warning ends when one gets a reply")
     } else if is_denying(context, ir_key, &destination) {
         let cause = "an authorization rule or the default action drops datagrams, and none has reached this Route";
         ALL_DENIED
-            .found(subject, cause)
+            .problem(subject, cause)
             .fix("if that isn't intended, correct `spec.authorization` of the SecurityPolicy")
     } else {
         return None;
     };
-    Some(only_rule_finding(ir_key, finding, backend))
+    Some(only_rule_problem(ir_key, problem, backend))
 }
 
 /// Whether no datagram gets a reply, because the backend's port is closed or unreachable.
@@ -131,13 +132,13 @@ fn is_down(destination: &Destination<'_>, counts: CounterPeriod) -> bool {
     is_at_least_percent(errors, attempts, NEARLY_ALL_PERCENT) || (endpoints == 1 && errors >= MIN_STREAK as u64)
 }
 
-/// The finding for recent datagrams that fail or get no reply. It is on `backend`, or else on `route`.
-fn recent_datagrams_finding(
+/// The problem for recent datagrams that fail or get no reply. It is on `backend`, or else on `route`.
+fn recent_datagrams_problem(
     route: ReportedObject,
     backend: Option<&RuleBackend<'_>>,
     destination: &Destination<'_>,
     counts: CounterPeriod,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let CounterPeriod {
         attempts,
         errors,
@@ -153,20 +154,20 @@ fn recent_datagrams_finding(
             "the UDP port of {object} is closed or unreachable at {endpoints}; {errors} of {attempts} recent datagrams \
              failed"
         );
-        let mut finding = NO_REPLY.found(object, cause);
-        finding.path = backend.and_then(RuleBackend::address_path);
+        let mut problem = NO_REPLY.problem(object, cause);
+        problem.path = backend.and_then(RuleBackend::address_path);
         if !is_down {
-            finding.severity = Severity::Warning;
+            problem.severity = Severity::Warning;
         }
-        return Some(finding.fix(format!("start the application at {endpoints}, or correct the port")));
+        return Some(problem.fix(format!("start the application at {endpoints}, or correct the port")));
     }
 
     if replies == 0 && attempts >= MIN_STREAK as u64 {
         let cause = format!("{object} has replied to none of {attempts} recent datagrams");
-        let mut finding = NO_REPLY.found(object, cause);
-        finding.severity = Severity::Warning;
+        let mut problem = NO_REPLY.problem(object, cause);
+        problem.severity = Severity::Warning;
         return Some(
-            finding
+            problem
                 .fix("this is intended if the protocol has no replies")
                 .fix(NO_REPLY.fix),
         );

@@ -1,4 +1,4 @@
-//! Findings for connections that end at their listener: at its limit, the PROXY header or the TLS handshake.
+//! Problems for connections that end at their listener: at its limit, the PROXY header or the TLS handshake.
 
 use gateway_api::raw_object::RawKind::ClientTrafficPolicy;
 use gateway_api::raw_object::RawObject;
@@ -6,8 +6,9 @@ use gateway_evidence::cause::Cause;
 use gateway_evidence::certificate::{in_pem, is_self_signed};
 use gateway_findings::catalogue::CONNECTIONS_FAIL;
 use gateway_findings::fix::Fix;
+use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
@@ -44,12 +45,12 @@ pub(super) fn policy_with(
     Some(context.subject_of(ExplainKind::Raw(ClientTrafficPolicy), &policy.id.key))
 }
 
-/// The finding for connections to `listeners` that end because of `cause`.
-pub(super) fn finding(
+/// The problem for connections to `listeners` that end because of `cause`.
+pub(super) fn problem(
     context: &ExplainContext<'_>,
     listeners: &[GatewayListener<'_>],
     cause: Cause,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let failing = FailingListeners::new(context, listeners)?;
     let name = &failing.name;
     Some(match cause {
@@ -98,7 +99,7 @@ pub(super) fn listener_names(listeners: &[GatewayListener<'_>]) -> String {
     )
 }
 
-/// Listeners whose connections Envoy counts together. Findings point at the first of them.
+/// Listeners whose connections Envoy counts together. Problems point at the first of them.
 struct FailingListeners<'a> {
     context: &'a ExplainContext<'a>,
     listeners: &'a [GatewayListener<'a>],
@@ -128,30 +129,30 @@ impl<'a> FailingListeners<'a> {
         })
     }
 
-    /// A finding at a `field` of the first listener, such as `.hostname`; an empty one means the whole listener.
-    fn at_listener_field(&self, field: &str, cause: String) -> Finding {
+    /// A problem at a `field` of the first listener, such as `.hostname`; an empty one means the whole listener.
+    fn at_listener_field(&self, field: &str, cause: String) -> Problem {
         CONNECTIONS_FAIL
-            .found(self.parent.clone(), cause)
+            .problem(self.parent.clone(), cause)
             .at(format!("{}{field}", self.path))
     }
 
-    /// A finding at `path` of the ClientTrafficPolicy that sets it, or else at the first listener.
-    fn at_policy_field(&self, path: &str, cause: String) -> Finding {
+    /// A problem at `path` of the ClientTrafficPolicy that sets it, or else at the first listener.
+    fn at_policy_field(&self, path: &str, cause: String) -> Problem {
         match policy_with(self.context, self.listeners, path) {
-            Some(policy) => CONNECTIONS_FAIL.found(policy, cause).at(path),
+            Some(policy) => CONNECTIONS_FAIL.problem(policy, cause).at(path),
             None => self.at_listener_field("", cause),
         }
     }
 
-    /// A finding at the field that makes the listeners validate client certificates.
-    fn at_client_validation(&self, cause: String) -> Finding {
+    /// A problem at the field that makes the listeners validate client certificates.
+    fn at_client_validation(&self, cause: String) -> Problem {
         const FRONTEND: &str = "spec.tls.frontend";
-        let finding = self.at_policy_field("spec.tls.clientValidation", cause);
-        let is_from_policy = finding.object != self.parent;
+        let problem = self.at_policy_field("spec.tls.clientValidation", cause);
+        let is_from_policy = problem.object != self.parent;
         if !is_from_policy && value_at(&manifest_of(&*self.gateway.gateway), FRONTEND).is_some() {
-            return finding.at(FRONTEND);
+            return problem.at(FRONTEND);
         }
-        finding
+        problem
     }
 
     /// `a.example or b.example`; empty if no listener has a hostname.
@@ -163,7 +164,7 @@ impl<'a> FailingListeners<'a> {
         list(hostnames, "or")
     }
 
-    fn no_proxy_header(&self) -> Finding {
+    fn no_proxy_header(&self) -> Problem {
         let cause = format!("{} requires a PROXY protocol header", self.name);
         let advice = "enable the PROXY protocol on the load balancer";
         let Some(policy) = policy_with(self.context, self.listeners, "spec.proxyProtocol") else {
@@ -171,13 +172,13 @@ impl<'a> FailingListeners<'a> {
         };
         let make_optional = Fix::set(&policy, "spec.proxyProtocol.optional", true).with("if clients connect directly");
         CONNECTIONS_FAIL
-            .found(policy, cause)
+            .problem(policy, cause)
             .at("spec.proxyProtocol")
             .fix(advice)
             .fix(make_optional)
     }
 
-    fn no_server_name(&self) -> Finding {
+    fn no_server_name(&self) -> Problem {
         let name = &self.name;
         let hostnames = self.hostnames();
         let advice = "make clients and load balancers send the server name";
@@ -187,15 +188,15 @@ impl<'a> FailingListeners<'a> {
         }
 
         let cause = format!("{name} only accepts TLS with the server name (SNI) {hostnames}");
-        let mut finding = self.at_listener_field(".hostname", cause).fix(advice);
+        let mut problem = self.at_listener_field(".hostname", cause).fix(advice);
         if self.listeners.len() == 1 {
             let path = format!("{}.hostname", self.path);
-            finding = finding.fix(Fix::remove(&self.parent, &path).with("if they can't"));
+            problem = problem.fix(Fix::remove(&self.parent, &path).with("if they can't"));
         }
-        finding
+        problem
     }
 
-    fn unknown_server_name(&self) -> Finding {
+    fn unknown_server_name(&self) -> Problem {
         let name = &self.name;
         let hostnames = self.hostnames();
         let cause = if hostnames.is_empty() {
@@ -207,50 +208,50 @@ impl<'a> FailingListeners<'a> {
             .fix("correct the hostname of the listener or its TLSRoute, or the clients' URL")
     }
 
-    fn alpn_or_certificate_refused(&self) -> Finding {
+    fn alpn_or_certificate_refused(&self) -> Problem {
         let cause = format!(
             "clients don't accept the ALPN protocols or the certificate of {}",
             self.name
         );
-        let finding = self
+        let problem = self
             .at_policy_field(ALPN, cause)
             .fix(format!("add the clients' protocol to `{ALPN}`; gRPC needs h2"));
-        with_certificate_hints(self.context, self.first, finding)
+        with_certificate_hints(self.context, self.first, problem)
     }
 
-    fn certificate_refused(&self) -> Finding {
+    fn certificate_refused(&self) -> Problem {
         let cause = format!("clients don't accept the certificate of {}", self.name);
-        let finding = self.at_listener_field(".tls.certificateRefs", cause);
-        with_certificate_hints(self.context, self.first, finding)
+        let problem = self.at_listener_field(".tls.certificateRefs", cause);
+        with_certificate_hints(self.context, self.first, problem)
     }
 }
 
-/// Adds to `finding` what may be wrong with the certificate of `listener`.
-fn with_certificate_hints(context: &ExplainContext<'_>, listener: &ListenerContext, finding: Finding) -> Finding {
+/// Adds to `problem` what may be wrong with the certificate of `listener`.
+fn with_certificate_hints(context: &ExplainContext<'_>, listener: &ListenerContext, problem: Problem) -> Problem {
     let general_advice = "check that it is for the name that clients use, and that they trust its CA";
     let first_readable = context
         .certificates_of(listener)
         .find_map(|(secret, pem)| Some((secret, pem?)));
     let Some((secret, pem)) = first_readable else {
-        return finding.fix(general_advice);
+        return problem.fix(general_advice);
     };
     let chain = in_pem(pem);
     let Some(leaf) = chain.first() else {
-        return finding.fix(general_advice);
+        return problem.fix(general_advice);
     };
 
     let issuer = &leaf.issuer;
-    let mut finding = finding.fact(
+    let mut problem = problem.fact(
         "certificate",
         format!("for {}, issued by {issuer}", list(&leaf.names, "and")),
     );
     if is_self_signed(pem) {
-        finding.cause.push_str(", which is self-signed");
+        problem.cause.push_str(", which is self-signed");
     } else if chain.len() == 1 {
-        finding.cause.push_str(", and `tls.crt` lacks its issuer");
-        finding = finding.fix(format!(
+        problem.cause.push_str(", and `tls.crt` lacks its issuer");
+        problem = problem.fix(format!(
             "if {issuer} is an intermediate CA, append its certificate to `tls.crt` of Secret {secret}"
         ));
     }
-    finding.fix(general_advice)
+    problem.fix(general_advice)
 }

@@ -1,4 +1,4 @@
-//! What arrives at each listener, and the findings for traffic that reaches no Route.
+//! What arrives at each listener, and the problems for traffic that reaches no Route.
 
 mod handshakes;
 pub mod request_headers;
@@ -14,8 +14,9 @@ use gateway_evidence::history::{EventDetail, HistoryEvent, Interval, add_interva
 use gateway_evidence::questions::{OutcomeConcern, OutcomeSymptom, Series, is_fixed, judge_outcome};
 use gateway_evidence::requests::{ListenerId, MIN_STREAK, OutcomeGroup, RuleRequests};
 use gateway_findings::catalogue::{NO_ROUTE_MATCHES, NO_SUCCESS};
+use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::list;
 use gateway_ir::listener::CoreListenerDetails;
 use gateway_ir::xds::Xds;
@@ -46,7 +47,7 @@ struct Arrivals {
 }
 
 impl Arrivals {
-    /// Each recent outcome that needs a finding, the most frequent first.
+    /// Each recent outcome that needs a problem, the most frequent first.
     fn concerns(&self, context: &ExplainContext<'_>) -> Vec<(&OutcomeGroup, OutcomeConcern)> {
         let history = context.live.and_then(|live| live.history.as_ref());
         let series = Series {
@@ -190,9 +191,9 @@ fn evaluate(
         ir_key,
         listeners: &listeners,
     };
-    let mut findings = judged.connection_findings(&connections, successes);
-    findings.extend(judged.request_findings(&counts.requests));
-    findings.dedup_by(|a, b| a.code == b.code && a.path == b.path);
+    let mut problems = judged.connection_problems(&connections, successes);
+    problems.extend(judged.request_problems(&counts.requests));
+    problems.dedup_by(|a, b| a.code == b.code && a.path == b.path);
 
     let names = listener_names(&listeners);
     let mut distributions = Vec::new();
@@ -209,7 +210,7 @@ fn evaluate(
         envoy_names: envoy_names(xds, first)?,
         reaches_routes: successes.routed_requests > 0,
         distributions,
-        findings,
+        problems,
     })
 }
 
@@ -310,25 +311,25 @@ struct JudgedListeners<'a> {
 }
 
 impl JudgedListeners<'_> {
-    /// The findings for `connections` that end at the listeners.
-    fn connection_findings(&self, connections: &Arrivals, successes: Successes) -> Vec<Finding> {
+    /// The problems for `connections` that end at the listeners.
+    fn connection_problems(&self, connections: &Arrivals, successes: Successes) -> Vec<Problem> {
         // A connection is only logged when it ends, so those that are open count by their requests.
         let unserved = connections.recent.unserved();
         let total = unserved + successes.accepted_connections + successes.routed_requests;
 
-        let mut findings = Vec::new();
+        let mut problems = Vec::new();
         for (group, concern) in connections.concerns(self.context) {
             let is_confirmed = !matches!(concern.symptom, OutcomeSymptom::NoSuccess)
                 || is_at_least_percent(unserved, total, NEARLY_ALL_PERCENT);
-            if is_confirmed && let Some(finding) = handshakes::finding(self.context, self.listeners, group.cause()) {
-                findings.push(self.with_counts(finding, "connection", &connections.recent, group, &concern));
+            if is_confirmed && let Some(problem) = handshakes::problem(self.context, self.listeners, group.cause()) {
+                problems.push(self.with_counts(problem, "connection", &connections.recent, group, &concern));
             }
         }
-        findings
+        problems
     }
 
-    /// The findings for `requests` that reach no Route.
-    fn request_findings(&self, requests: &Arrivals) -> Vec<Finding> {
+    /// The problems for `requests` that reach no Route.
+    fn request_problems(&self, requests: &Arrivals) -> Vec<Problem> {
         let mut concerns = requests.concerns(self.context);
         for group in &requests.recent.others {
             let is_known = concerns.iter().any(|(known, _)| known.key() == group.key());
@@ -337,13 +338,13 @@ impl JudgedListeners<'_> {
             }
         }
 
-        let mut findings = Vec::new();
+        let mut problems = Vec::new();
         for (group, concern) in concerns {
-            if let Some(finding) = self.unrouted(group, &concern) {
-                findings.push(self.with_counts(finding, "request", &requests.recent, group, &concern));
+            if let Some(problem) = self.unrouted(group, &concern) {
+                problems.push(self.with_counts(problem, "request", &requests.recent, group, &concern));
             }
         }
-        findings
+        problems
     }
 
     /// Whether `group` began to match no Route when one was deleted. That matters however small its share is.
@@ -353,10 +354,10 @@ impl JudgedListeners<'_> {
         group.cause() == Cause::NoRoute && goes_on && !self.routes_deleted_at(began).is_empty()
     }
 
-    /// The finding for requests that Envoy rejects before it knows their Route.
-    fn unrouted(&self, responses: &OutcomeGroup, concern: &OutcomeConcern) -> Option<Finding> {
-        if let Some(finding) = causes::at_listener(self.context, self.listeners, responses) {
-            return Some(finding);
+    /// The problem for requests that Envoy rejects before it knows their Route.
+    fn unrouted(&self, responses: &OutcomeGroup, concern: &OutcomeConcern) -> Option<Problem> {
+        if let Some(problem) = causes::at_listener(self.context, self.listeners, responses) {
+            return Some(problem);
         }
         let (_, listener) = self.listeners.first()?;
         let parent = self.context.subject(listener.parent.kind.kind(), &listener.parent.key);
@@ -365,7 +366,7 @@ impl JudgedListeners<'_> {
             let cause = format!("Envoy ends requests to listener {name} before it chooses a Route");
             return Some(
                 NO_SUCCESS
-                    .found(parent, cause)
+                    .problem(parent, cause)
                     .fix("`kubectl gateway logs --failed` shows the requests"),
             );
         }
@@ -373,18 +374,18 @@ impl JudgedListeners<'_> {
             let cause = format!("requests to listener {name} have a protected Host that it must not serve");
             let fix = "make clients and load balancers send the Host as the server name (SNI) and without a trailing \
                        dot, or protect the listeners of the port alike";
-            return Some(NO_ROUTE_MATCHES.found(parent, cause).fix(fix));
+            return Some(NO_ROUTE_MATCHES.problem(parent, cause).fix(fix));
         }
 
         let cause = format!("requests to listener {name} match no Route");
         let deleted = self.routes_deleted_at(history::onset_of(self.context, responses, concern.onset()));
         if deleted.is_empty() {
-            return Some(NO_ROUTE_MATCHES.found(parent, cause).fix(NO_ROUTE_MATCHES.fix));
+            return Some(NO_ROUTE_MATCHES.problem(parent, cause).fix(NO_ROUTE_MATCHES.fix));
         }
         let names = list(&deleted, "and");
-        let finding = NO_ROUTE_MATCHES.found(parent, format!("{cause} after the deletion of {names}"));
+        let problem = NO_ROUTE_MATCHES.problem(parent, format!("{cause} after the deletion of {names}"));
         Some(
-            finding
+            problem
                 .fix(format!("restore {names}, if its clients still need it"))
                 .fix(NO_ROUTE_MATCHES.fix),
         )
@@ -427,23 +428,23 @@ impl JudgedListeners<'_> {
         names
     }
 
-    /// `finding` as a warning, with how many of the connections or requests in `counts` are in `group`, and since when.
+    /// `problem` as a warning, with how many of the connections or requests in `counts` are in `group`, and since when.
     fn with_counts(
         &self,
-        mut finding: Finding,
+        mut problem: Problem,
         unit: &str,
         counts: &RuleRequests,
         group: &OutcomeGroup,
         concern: &OutcomeConcern,
-    ) -> Finding {
+    ) -> Problem {
         let context = self.context;
         let share = stages::describe_share(unit, counts, group);
-        finding.cause = format!("{}; {share} {}", finding.cause, stages::stop(group).outcome);
-        finding.severity = Severity::Warning;
-        let finding = stages::with_evidence(history::with_earlier_share(finding, group, concern), group);
+        problem.cause = format!("{}; {share} {}", problem.cause, stages::stop(group).outcome);
+        problem.severity = Severity::Warning;
+        let problem = stages::with_evidence(history::with_earlier_share(problem, group, concern), group);
 
         let Some(onset) = history::onset_of(context, group, concern.onset()) else {
-            return history::with_last_change(finding, context, group, || configuring_objects(context, self.listeners));
+            return history::with_last_change(problem, context, group, || configuring_objects(context, self.listeners));
         };
         // A change of a Route only matters to requests that match none.
         let mut changes = events::for_fleet(context, self.ir_key);
@@ -453,7 +454,7 @@ impl JudgedListeners<'_> {
                 .is_some();
             event.routes.is_none() || (is_of_route && group.cause() == Cause::NoRoute)
         });
-        events::with_onset(finding, context, &changes, onset)
+        events::with_onset(problem, context, &changes, onset)
     }
 }
 

@@ -1,4 +1,4 @@
-//! The findings for requests whose headers Envoy rejects, before it knows their Route.
+//! The problems for requests whose headers Envoy rejects, before it knows their Route.
 
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
@@ -6,8 +6,8 @@ use gateway_api::raw_object::RawKind::ClientTrafficPolicy;
 use gateway_evidence::requests::RequestOutcome;
 use gateway_findings::catalogue::{NO_SUCCESS, TOO_LARGE};
 use gateway_findings::fix::Fix;
+use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::Finding;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use serde_json::json;
 
@@ -97,13 +97,13 @@ const REJECTIONS: [Rejection; 9] = [
     },
 ];
 
-/// The finding for invalid requests with this `outcome` at `listeners`. It is on the ClientTrafficPolicy that decides
+/// The problem for invalid requests with this `outcome` at `listeners`. It is on the ClientTrafficPolicy that decides
 /// about them, or else on the Gateway or ListenerSet.
 pub(in crate::traffic) fn rejected(
     context: &ExplainContext<'_>,
     listeners: &[GatewayListener<'_>],
     outcome: &RequestOutcome,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let (_, listener) = listeners.first()?;
     let parent = context.subject(listener.parent.kind.kind(), &listener.parent.key);
     let name = handshakes::listener_names(listeners);
@@ -111,40 +111,40 @@ pub(in crate::traffic) fn rejected(
 
     let is_shown = |rejection: &&Rejection| rejection.details.iter().any(|part| outcome.details.contains(part));
     let Some(rejection) = REJECTIONS.iter().find(is_shown) else {
-        let finding = NO_SUCCESS.found(parent, cause(logged_reason(outcome)));
-        return Some(finding.fix("`kubectl gateway logs --failed` for the Gateway shows the requests"));
+        let problem = NO_SUCCESS.problem(parent, cause(logged_reason(outcome)));
+        return Some(problem.fix("`kubectl gateway logs --failed` for the Gateway shows the requests"));
     };
     if let Some(path) = rejection.path
         && let Some(policy) = handshakes::policy_with(context, listeners, path)
     {
         return Some(
             NO_SUCCESS
-                .found(policy, cause(rejection.why))
+                .problem(policy, cause(rejection.why))
                 .at(path)
                 .fix(rejection.fix),
         );
     }
-    Some(NO_SUCCESS.found(parent, cause(rejection.why)).fix(rejection.fix))
+    Some(NO_SUCCESS.problem(parent, cause(rejection.why)).fix(rejection.fix))
 }
 
-/// The finding for a 431 at one of `listeners`. It is about the one with the lowest limit.
+/// The problem for a 431 at one of `listeners`. It is about the one with the lowest limit.
 /// `None` if there is no HTTP listener.
 pub(crate) fn too_large<'f>(
     context: &ExplainContext<'_>,
     listeners: impl Iterator<Item = (&'f GatewayContext, &'f ListenerContext)>,
     outcome: &RequestOutcome,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let (kibibytes, (gateway, listener)) = listeners
         .filter_map(|(gateway, listener)| Some((header_limit(context, gateway, listener)?, (gateway, listener))))
         .min_by_key(|(kibibytes, _)| *kibibytes)?;
     let gateway_key = gateway.gateway.key();
     let gateway_subject = context.subject_of(ExplainKind::Gateway, &gateway_key);
     if outcome.details.contains("too_many_headers") {
-        let finding = TOO_LARGE.found(
+        let problem = TOO_LARGE.problem(
             gateway_subject,
             "the request has more than Envoy's limit of 100 headers",
         );
-        return Some(finding.fix("send fewer headers"));
+        return Some(problem.fix("send fewer headers"));
     }
 
     let policy = handshakes::policy(context, (gateway, listener));
@@ -155,25 +155,25 @@ pub(crate) fn too_large<'f>(
     let cause = format!("the request headers are larger than the limit of {kibibytes}Ki{note} at listener {name}");
 
     let raised = format!("{}Ki", (2 * kibibytes).min(MAX_HEADER_LIMIT_KIB));
-    let (finding, raise) = match policy {
+    let (problem, raise) = match policy {
         Some(policy) => {
             let object = context.subject_of(ExplainKind::Raw(ClientTrafficPolicy), &policy.id.key);
             let raise = Fix::set_within(&object, &policy.manifest(), LIMIT, raised);
-            (TOO_LARGE.found(object, cause).at(LIMIT), raise)
+            (TOO_LARGE.problem(object, cause).at(LIMIT), raise)
         }
         None => (
-            TOO_LARGE.found(gateway_subject, cause),
+            TOO_LARGE.problem(gateway_subject, cause),
             create_policy(&gateway_key, &raised),
         ),
     };
 
-    let mut finding = finding
+    let mut problem = problem
         .fix(MAY_BE_INTENDED)
         .fix("send smaller headers, such as fewer cookies");
     if kibibytes < MAX_HEADER_LIMIT_KIB {
-        finding = finding.fix(raise.with(ONLY_IF_NEEDED));
+        problem = problem.fix(raise.with(ONLY_IF_NEEDED));
     }
-    Some(finding)
+    Some(problem)
 }
 
 /// The limit for request headers at `listener`, in KiB; `None` if it isn't an HTTP listener.

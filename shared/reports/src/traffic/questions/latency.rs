@@ -1,4 +1,4 @@
-//! The findings for requests that have become slow, or come close to their timeout.
+//! The problems for requests that have become slow, or come close to their timeout.
 
 use std::sync::Arc;
 
@@ -8,12 +8,13 @@ use gateway_evidence::questions::{
     LatencyRise, Slowdown, describe_milliseconds, describe_percent, near_timeout, slowdown, slower_than_siblings,
 };
 use gateway_findings::catalogue::{NEAR_TIMEOUT, SLOWER};
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 
 use super::outcomes::with_weight;
 use super::past::RuleTraffic;
-use crate::facts::traffic::RuleFinding;
+use crate::facts::traffic::RuleProblem;
 use crate::traffic::backends::pods;
 use crate::traffic::rule::{RuleBackend, ServedRule, Setting};
 
@@ -28,19 +29,19 @@ enum Place {
     Backend,
 }
 
-/// The findings about the latency of `rule`.
-pub(in crate::traffic) fn findings(
+/// The problems about the latency of `rule`.
+pub(in crate::traffic) fn problems(
     rule: &ServedRule<'_>,
     ir_key: &Arc<str>,
     traffic: &RuleTraffic<'_>,
-) -> Vec<RuleFinding> {
-    let mut findings = Vec::new();
-    let mut add = |finding: Finding, backend: Option<&RuleBackend<'_>>| {
+) -> Vec<RuleProblem> {
+    let mut problems = Vec::new();
+    let mut add = |problem: Problem, backend: Option<&RuleBackend<'_>>| {
         let object = backend.map(|backend| backend.object.clone());
-        findings.push(RuleFinding::new(ir_key, rule.index, finding, object));
+        problems.push(RuleProblem::new(ir_key, rule.index, problem, object));
     };
-    if let Some(finding) = near_timeout_finding(rule, traffic) {
-        add(finding, None);
+    if let Some(problem) = near_timeout_problem(rule, traffic) {
+        add(problem, None);
     }
 
     let of_rule = slowdown(&traffic.whole());
@@ -53,9 +54,9 @@ pub(in crate::traffic) fn findings(
         for object in traffic.backends() {
             let setting = traffic.setting_of(object);
             if let Some(backend) = setting.and_then(|setting| RuleBackend::from_setting(rule.context, setting))
-                && let Some(finding) = backend_finding(rule, traffic, object, &backend)
+                && let Some(problem) = backend_problem(rule, traffic, object, &backend)
             {
-                add(with_weight(finding, rule, &backend), Some(&backend));
+                add(with_weight(problem, rule, &backend), Some(&backend));
                 is_explained = true;
             }
         }
@@ -63,16 +64,16 @@ pub(in crate::traffic) fn findings(
     if !is_explained && let Some(slowdown) = of_rule {
         add(slower(rule, traffic, &slowdown, None), None);
     }
-    findings
+    problems
 }
 
-/// The finding for `backend`, which the history has as `object`, if it or some of its endpoints are slow.
-fn backend_finding(
+/// The problem for `backend`, which the history has as `object`, if it or some of its endpoints are slow.
+fn backend_problem(
     rule: &ServedRule<'_>,
     traffic: &RuleTraffic<'_>,
     object: &ReportedObject,
     backend: &RuleBackend<'_>,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let slowdown = slowdown(&traffic.series(&traffic.with_inherited_past(object)));
     let mut endpoints = traffic.endpoints_of(object);
     endpoints.retain(|series| traffic.has_endpoint(&series.endpoint));
@@ -90,17 +91,17 @@ fn backend_finding(
         describe_milliseconds(gap.after),
         describe_milliseconds(gap.before)
     );
-    let mut finding = SLOWER
-        .found(object.clone(), cause)
+    let mut problem = SLOWER
+        .problem(object.clone(), cause)
         .fix(format!("restart {names}, or remove it from {object}"));
     let pods = pods(rule.context, object, &addresses);
     if !pods.is_empty() {
-        finding = finding.fact("pods", list(&pods, "and"));
+        problem = problem.fact("pods", list(&pods, "and"));
     }
     let Some(Slowdown { rise, latency }) = slowdown else {
-        return Some(finding);
+        return Some(problem);
     };
-    Some(traffic.with_onset(finding.fact("in all", latency.to_string()), rise.onset * 1000))
+    Some(traffic.with_onset(problem.fact("in all", latency.to_string()), rise.onset * 1000))
 }
 
 /// Those of `endpoints` that are far slower than the faster half of them.
@@ -149,13 +150,13 @@ fn main_place(slowdown: &Slowdown) -> (Place, u64) {
     (place, 100 * time / all.max(1))
 }
 
-/// The finding for `slowdown`, on the object in which the time goes.
+/// The problem for `slowdown`, on the object in which the time goes.
 fn slower(
     rule: &ServedRule<'_>,
     traffic: &RuleTraffic<'_>,
     slowdown: &Slowdown,
     backend: Option<&RuleBackend<'_>>,
-) -> Finding {
+) -> Problem {
     let (place, percent) = main_place(slowdown);
     let amount = if percent >= 95 { "all" } else { "most" };
     let found = |object: ReportedObject, whereabouts: &str| {
@@ -163,10 +164,10 @@ fn slower(
         if rule.route.parents.first().is_some_and(|parent| parent.rules > 1) {
             cause = format!("{cause}, for spec.rules[{}]", rule.index);
         }
-        SLOWER.found(object, cause)
+        SLOWER.problem(object, cause)
     };
 
-    let finding = match (place, backend) {
+    let problem = match (place, backend) {
         (Place::Backend, Some(RuleBackend { object, .. })) => found(object.clone(), &format!("in {object}")).fix(
             format!("undo the change that came before, or find out why {object} is slow"),
         ),
@@ -185,7 +186,7 @@ fn slower(
                 .fix("check the filters and policies of the rule, and the CPU of the proxies"),
         },
     };
-    traffic.with_onset(finding, slowdown.rise.onset * 1000)
+    traffic.with_onset(problem, slowdown.rise.onset * 1000)
 }
 
 /// The likeliest filter of `rule` to make requests wait, and its setting. Envoy logs only the time of all filters.
@@ -203,7 +204,7 @@ fn waiting_filter(rule: &ServedRule<'_>) -> Option<(&'static str, Setting)> {
         .find_map(|(role, kind, path)| Some((role, rule.setting(kind, path)?)))
 }
 
-fn near_timeout_finding(rule: &ServedRule<'_>, traffic: &RuleTraffic<'_>) -> Option<Finding> {
+fn near_timeout_problem(rule: &ServedRule<'_>, traffic: &RuleTraffic<'_>) -> Option<Problem> {
     let timeout = rule
         .ir
         .request_timeout()
@@ -219,12 +220,12 @@ fn near_timeout_finding(rule: &ServedRule<'_>, traffic: &RuleTraffic<'_>) -> Opt
         describe_percent(near.near, near.total),
         describe_milliseconds(timeout)
     );
-    let finding = NEAR_TIMEOUT
-        .found(rule.subject(), cause)
+    let problem = NEAR_TIMEOUT
+        .problem(rule.subject(), cause)
         .fix("find out why those requests are slow: `kubectl gateway stats --by path`")
         .fix("if they need that long, raise the request timeout");
     Some(match near.onset {
-        Some(onset) => traffic.with_onset(finding, onset * 1000),
-        None => finding,
+        Some(onset) => traffic.with_onset(problem, onset * 1000),
+        None => problem,
     })
 }

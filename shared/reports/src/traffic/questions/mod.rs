@@ -1,4 +1,4 @@
-//! The findings of two questions about a rule: does the gateway or a backend fail requests, and is it worse than before?
+//! The problems of two questions about a rule: does the gateway or a backend fail requests, and is it worse than before?
 //! `gateway_evidence::questions` has their statistics.
 
 pub(super) mod latency;

@@ -1,4 +1,4 @@
-//! The findings for the requests of an HTTP or gRPC rule that don't succeed. The counts decide whether there is one, and
+//! The problems for the requests of an HTTP or gRPC rule that don't succeed. The counts decide whether there is one, and
 //! how severe it is. `causes` explains it.
 
 use std::sync::Arc;
@@ -11,11 +11,12 @@ use gateway_evidence::questions::{FailureVerdict, OutcomeConcern, is_fixed};
 use gateway_evidence::requests::{ClientSet, ListenerId, OutcomeGroup, RuleRequests, TrafficHealth};
 use gateway_findings::catalogue::FEWER_SUCCEED;
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Finding, Severity};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::Severity;
 use serde_json::Value;
 
 use super::past::RuleTraffic;
-use crate::facts::traffic::RuleFinding;
+use crate::facts::traffic::RuleProblem;
 use crate::traffic::rule::{RuleBackend, ServedRule};
 use crate::traffic::{causes, history, stages};
 
@@ -41,22 +42,22 @@ struct Responses<'a> {
 }
 
 impl<'a> RuleOutcomes<'a> {
-    /// The findings for failures, and then those for the other outcomes.
-    pub(in crate::traffic) fn findings(&self) -> Vec<RuleFinding> {
-        let mut findings = Vec::new();
+    /// The problems for failures, and then those for the other outcomes.
+    pub(in crate::traffic) fn problems(&self) -> Vec<RuleProblem> {
+        let mut problems = Vec::new();
         for group in self.traffic.failed_groups(self.failures) {
-            findings.push(self.failure_finding(&self.responses(group)));
+            problems.push(self.failure_problem(&self.responses(group)));
         }
 
         let login_loop = causes::login_loop(&self.rule, self.ir_key, self.traffic.requests);
         for group in self.traffic.requests.judged_outcomes() {
             let is_explained = group.failed || (login_loop.is_some() && group.cause() == Cause::Anonymous);
             if !is_explained && let Some(group) = self.traffic.current(group) {
-                findings.extend(self.other_finding(&self.responses(group)));
+                problems.extend(self.other_problem(&self.responses(group)));
             }
         }
-        findings.extend(login_loop.map(|finding| RuleFinding::new(self.ir_key, self.rule.index, finding, None)));
-        findings
+        problems.extend(login_loop.map(|problem| RuleProblem::new(self.ir_key, self.rule.index, problem, None)));
+        problems
     }
 
     fn responses(&self, group: OutcomeGroup) -> Responses<'a> {
@@ -78,33 +79,33 @@ impl<'a> RuleOutcomes<'a> {
         Responses { group, rule, backend }
     }
 
-    fn failure_finding(&self, responses: &Responses<'_>) -> RuleFinding {
+    fn failure_problem(&self, responses: &Responses<'_>) -> RuleProblem {
         let Responses { group, rule, backend } = responses;
-        let mut finding = causes::finding_for_outcome(rule, backend.as_ref(), group, self.traffic.requests);
+        let mut problem = causes::problem_for_outcome(rule, backend.as_ref(), group, self.traffic.requests);
         let is_failing = self.failures.health == TrafficHealth::Failing;
         if !(is_failing && self.breaks_route()) {
-            finding.severity = Severity::Warning;
+            problem.severity = Severity::Warning;
         }
-        let finding = self.with_share(finding, responses);
-        let finding = self.traffic.with_all_failures(finding, "request", self.failures);
-        self.rule_finding(finding, responses, self.failures.onset, is_failing)
+        let problem = self.with_share(problem, responses);
+        let problem = self.traffic.with_all_failures(problem, "request", self.failures);
+        self.rule_problem(problem, responses, self.failures.onset, is_failing)
     }
 
-    /// The finding for responses that a client can cause. It is at most a warning, unless other evidence shows that their
+    /// The problem for responses that a client can cause. It is at most a warning, unless other evidence shows that their
     /// backend fails.
-    fn other_finding(&self, responses: &Responses<'_>) -> Option<RuleFinding> {
+    fn other_problem(&self, responses: &Responses<'_>) -> Option<RuleProblem> {
         let Responses { group, rule, backend } = responses;
         let requests = self.traffic.requests;
         if !is_fixed(group, requests)
-            && let Some(mut finding) = causes::proven_backend_failure(rule, backend.as_ref(), group, self.admins)
+            && let Some(mut problem) = causes::proven_backend_failure(rule, backend.as_ref(), group, self.admins)
         {
             let is_ongoing = requests.streak.length > 0 && !requests.streak.succeeded;
             let is_current = requests.restarted.is_none_or(|change| group.last < change);
             let stops_rule = is_ongoing && is_current && rule.settings().len() == 1;
             if !stops_rule {
-                finding.severity = Severity::Warning;
+                problem.severity = Severity::Warning;
             }
-            return Some(self.rule_finding(self.with_share(finding, responses), responses, None, stops_rule));
+            return Some(self.rule_problem(self.with_share(problem, responses), responses, None, stops_rule));
         }
 
         // A rule that only rejects requests is common beside others that serve.
@@ -117,22 +118,22 @@ impl<'a> RuleOutcomes<'a> {
             return None;
         }
 
-        let specific = causes::specific_finding(rule, backend.as_ref(), group, requests);
+        let specific = causes::specific_problem(rule, backend.as_ref(), group, requests);
         // A backend that gets a foreign Host may redirect every request to its own name.
         let is_suspect_redirect =
             group.cause() == Cause::Redirect && specific.is_some() && !concern.spares_usual_clients;
-        let mut finding = match specific {
-            Some(finding) => finding,
+        let mut problem = match specific {
+            Some(problem) => problem,
             None if has_risen && !requests.serves_none() => fewer_succeed(responses),
-            None => causes::finding_for_outcome(rule, backend.as_ref(), group, requests),
+            None => causes::problem_for_outcome(rule, backend.as_ref(), group, requests),
         };
-        finding.severity = if !is_suspect_redirect && self.is_intended(responses, &concern) {
+        problem.severity = if !is_suspect_redirect && self.is_intended(responses, &concern) {
             Severity::Info
         } else {
             Severity::Warning
         };
-        let finding = history::with_earlier_share(self.with_share(finding, responses), group, &concern);
-        Some(self.rule_finding(finding, responses, concern.onset(), false))
+        let problem = history::with_earlier_share(self.with_share(problem, responses), group, &concern);
+        Some(self.rule_problem(problem, responses, concern.onset(), false))
     }
 
     /// Whether `responses` are most likely what the Route is for.
@@ -176,7 +177,7 @@ impl<'a> RuleOutcomes<'a> {
     }
 
     /// Adds how many requests had the outcome of `responses`.
-    fn with_share(&self, mut finding: Finding, responses: &Responses<'_>) -> Finding {
+    fn with_share(&self, mut problem: Problem, responses: &Responses<'_>) -> Problem {
         let Responses {
             group,
             rule,
@@ -186,66 +187,66 @@ impl<'a> RuleOutcomes<'a> {
         if rule.route.parents.first().is_some_and(|parent| parent.rules > 1) {
             share = format!("{share} to spec.rules[{}]", rule.index);
         }
-        finding.cause = format!("{}; {share} got {}", finding.cause, stages::describe_response(group));
+        problem.cause = format!("{}; {share} got {}", problem.cause, stages::describe_response(group));
 
         if matches!(group.cause(), Cause::Denied | Cause::RateLimited) && group.clients.count() > 0 {
-            finding = finding.fact("clients", describe_denied_clients(self.traffic.requests, group));
+            problem = problem.fact("clients", describe_denied_clients(self.traffic.requests, group));
         }
-        finding
+        problem
     }
 
-    /// `finding` for `responses`, with its evidence, its onset and the changes before it.
-    fn rule_finding(
+    /// `problem` for `responses`, with its evidence, its onset and the changes before it.
+    fn rule_problem(
         &self,
-        finding: Finding,
+        problem: Problem,
         responses: &Responses<'_>,
         onset: Option<u64>,
         stops_rule: bool,
-    ) -> RuleFinding {
+    ) -> RuleProblem {
         let Responses { group, rule, backend } = responses;
-        let mut finding = stages::with_evidence(finding, group);
-        finding = self.traffic.with_onset_of(finding, group, onset);
-        finding = history::with_last_change(finding, rule.context, group, || rule.objects());
+        let mut problem = stages::with_evidence(problem, group);
+        problem = self.traffic.with_onset_of(problem, group, onset);
+        problem = history::with_last_change(problem, rule.context, group, || rule.objects());
 
         let blamed = match backend {
             Some(backend) => {
-                finding = with_weight(finding, rule, backend);
+                problem = with_weight(problem, rule, backend);
                 if rule.settings().len() > 1
                     && let Some(share) = self.traffic.share_at_backend(group)
                 {
-                    finding = finding.fact("backend", share);
+                    problem = problem.fact("backend", share);
                 }
                 Some(backend.object.clone())
             }
             None => causes::service_backend(rule, group.cause()),
         };
-        RuleFinding {
+        RuleProblem {
             status: Some(group.outcome.status),
             stops_rule,
-            ..RuleFinding::new(self.ir_key, rule.index, finding, blamed)
+            ..RuleProblem::new(self.ir_key, rule.index, problem, blamed)
         }
     }
 }
 
-/// The finding for an outcome that has risen, and has no finding of its own.
-fn fewer_succeed(responses: &Responses<'_>) -> Finding {
+/// The problem for an outcome that has risen, and has no problem of its own.
+fn fewer_succeed(responses: &Responses<'_>) -> Problem {
     let Responses { group, rule, backend } = responses;
     let response = stages::describe_response(group);
-    let finding = match backend {
+    let problem = match backend {
         Some(backend) => {
             let cause = format!("{} responds with {response} more often", backend.object);
-            FEWER_SUCCEED.found(backend.object.clone(), cause)
+            FEWER_SUCCEED.problem(backend.object.clone(), cause)
         }
         None => {
             let stage = stages::stop(group).stage.label();
             let label = stages::cause_label(group.cause());
-            FEWER_SUCCEED.found(
+            FEWER_SUCCEED.problem(
                 rule.subject(),
                 format!("more requests stop at the {stage} stage ({label})"),
             )
         }
     };
-    finding.fix("undo the change that came before; `kubectl gateway logs --failed` shows the requests")
+    problem.fix("undo the change that came before; `kubectl gateway logs --failed` shows the requests")
 }
 
 /// Whether `denials` come from authorization rules that select clients by their address.
@@ -277,9 +278,9 @@ fn describe_denied_clients(requests: &RuleRequests, denials: &OutcomeGroup) -> S
 }
 
 /// If `backend` is one of several, names its backendRef and weight, and offers to take it out of the rotation.
-pub(super) fn with_weight(mut finding: Finding, rule: &ServedRule<'_>, backend: &RuleBackend<'_>) -> Finding {
+pub(super) fn with_weight(mut problem: Problem, rule: &ServedRule<'_>, backend: &RuleBackend<'_>) -> Problem {
     let Some(Value::Array(references)) = rule.field("backendRefs").map(|setting| setting.value) else {
-        return finding;
+        return problem;
     };
     let weight_of = |reference: &Value| reference.get("weight").and_then(Value::as_u64).unwrap_or(1);
     let total: u64 = references.iter().map(weight_of).sum();
@@ -288,10 +289,10 @@ pub(super) fn with_weight(mut finding: Finding, rule: &ServedRule<'_>, backend: 
         let weight = weight_of(reference);
         if backend.is_named_by(reference) && weight < total {
             let path = rule.path(&format!("backendRefs[{index}]"));
-            finding.cause = format!("{}; it is {path}, with weight {weight} of {total}", finding.cause);
+            problem.cause = format!("{}; it is {path}, with weight {weight} of {total}", problem.cause);
             let drain = Fix::set(&rule.subject(), &format!("{path}.weight"), 0).with("until the backend works");
-            return finding.fix(drain);
+            return problem.fix(drain);
         }
     }
-    finding
+    problem
 }

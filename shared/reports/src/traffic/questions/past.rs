@@ -10,7 +10,8 @@ use gateway_evidence::questions::{
     FailureVerdict, OutcomeConcern, RulePast, Series, describe_percent, judge_failures, judge_outcome,
 };
 use gateway_evidence::requests::{OutcomeGroup, RuleId, RuleRequests};
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::age;
 use gateway_ir::destination::DestinationSetting;
 
@@ -265,7 +266,7 @@ impl<'a> RuleTraffic<'a> {
         Some(self.with_current_endpoints(outage?))
     }
 
-    /// The failures that need a finding: the most frequent kind, and the others that are more than stray errors.
+    /// The failures that need a problem: the most frequent kind, and the others that are more than stray errors.
     pub(in crate::traffic) fn failed_groups(&self, failures: FailureVerdict) -> Vec<OutcomeGroup> {
         if !failures.are_notable() || self.unresolved_outage(failures).is_some() {
             return Vec::new();
@@ -319,23 +320,23 @@ impl<'a> RuleTraffic<'a> {
     /// Adds how many requests have failed since the onset, unless the recent ones say it all.
     pub(in crate::traffic) fn with_all_failures(
         &self,
-        mut finding: Finding,
+        mut problem: Problem,
         unit: &str,
         failures: FailureVerdict,
-    ) -> Finding {
-        let Some(onset) = failures.onset else { return finding };
+    ) -> Problem {
+        let Some(onset) = failures.onset else { return problem };
         let counts = self.whole().between(onset, u64::MAX);
         let failed = counts.with_effect(CauseEffect::Failure).estimated;
         let total = counts.total().estimated;
         let time = age((self.now / 1000).saturating_sub(onset));
         let in_all = format!("{failed} of {total} {unit}s failed in the last {time}");
         if failures.is_intermittent {
-            finding.cause = format!("{}; the failures come and go", finding.cause);
+            problem.cause = format!("{}; the failures come and go", problem.cause);
         }
         if failed > self.requests.failed() {
-            finding = finding.fact("in all", in_all);
+            problem = problem.fact("in all", in_all);
         }
-        finding
+        problem
     }
 
     /// `12 % of its recent requests`: the share of `group` among the requests of its backend.
@@ -346,21 +347,21 @@ impl<'a> RuleTraffic<'a> {
         Some(format!("{percent} of its recent requests"))
     }
 
-    /// Adds when `finding` began, in milliseconds since 1970, and what changed before.
-    pub(in crate::traffic) fn with_onset(&self, finding: Finding, onset: u64) -> Finding {
-        events::with_onset(finding, self.context, &self.events, onset)
+    /// Adds when `problem` began, in milliseconds since 1970, and what changed before.
+    pub(in crate::traffic) fn with_onset(&self, problem: Problem, onset: u64) -> Problem {
+        events::with_onset(problem, self.context, &self.events, onset)
     }
 
     /// Adds when `group` began to be a problem, and what changed before. `onset` is the start of that interval.
     pub(in crate::traffic) fn with_onset_of(
         &self,
-        finding: Finding,
+        problem: Problem,
         group: &OutcomeGroup,
         onset: Option<u64>,
-    ) -> Finding {
+    ) -> Problem {
         match history::onset_of(self.context, group, onset) {
-            Some(onset) => self.with_onset(finding, onset),
-            None => finding,
+            Some(onset) => self.with_onset(problem, onset),
+            None => problem,
         }
     }
 }

@@ -1,14 +1,15 @@
-//! The finding for steady traffic that has stopped.
+//! The problem for steady traffic that has stopped.
 
 use gateway_evidence::questions::{describe_rate, rate_drop_since};
 use gateway_findings::catalogue::TRAFFIC_STOPPED;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::age;
 
 use super::past::RuleTraffic;
 
-/// The finding on `route`, if the requests or connections of one of its rules have stopped. `what` names them.
-pub(in crate::traffic) fn finding(route: ReportedObject, what: &str, traffic: &RuleTraffic<'_>) -> Option<Finding> {
+/// The problem on `route`, if the requests or connections of one of its rules have stopped. `what` names them.
+pub(in crate::traffic) fn problem(route: ReportedObject, what: &str, traffic: &RuleTraffic<'_>) -> Option<Problem> {
     let series = traffic.whole();
     let drop = rate_drop_since(&series, traffic.last_request?, traffic.complete_since)?;
     let before = describe_rate(drop.before);
@@ -18,9 +19,9 @@ pub(in crate::traffic) fn finding(route: ReportedObject, what: &str, traffic: &R
         let silence = age(series.now.saturating_sub(drop.onset / 1000));
         format!("no {what} have arrived for {silence}, after a steady {before}")
     };
-    let finding = TRAFFIC_STOPPED
-        .found(route, cause)
+    let problem = TRAFFIC_STOPPED
+        .problem(route, cause)
         .fix("check DNS, the load balancer and the clients")
         .fix("check whether another Route takes the traffic: `kubectl gateway trace URL`");
-    Some(traffic.with_onset(finding, drop.onset))
+    Some(traffic.with_onset(problem, drop.onset))
 }

@@ -8,14 +8,15 @@ use gateway_evidence::cause::Cause;
 use gateway_evidence::history::HISTORY_SECONDS;
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::report::Severity;
-use gateway_findings::report::{Finding, ReportedObject};
 use gateway_findings::words::{age, list};
 use gateway_ir::route::http::HttpRoute;
 use gateway_translate::decision::RouteKind;
 
 use super::suspects::{RuleWithPast, SuspectedRules};
-use super::users::{BackendFinding, ClusterUser, Past, describe_backends, only_backend};
+use super::users::{BackendProblem, ClusterUser, Past, describe_backends, only_backend};
 use crate::traffic::rule::{ServedRule, addresses};
 
 /// Requests hang if they wait this many times as long as the slowest usually do.
@@ -35,11 +36,11 @@ const NEARLY_ALL: u64 = 90;
 /// The most endpoints that are named.
 const MAX_NAMED_ENDPOINTS: usize = 3;
 
-/// The findings for the requests that hang in one cluster, each with the one of its `users` that it concerns.
-pub(super) fn findings<'u, 'f>(
+/// The problems for the requests that hang in one cluster, each with the one of its `users` that it concerns.
+pub(super) fn problems<'u, 'f>(
     users: &'u [ClusterUser<'f>],
     load: &ClusterLoad,
-) -> Vec<(&'u ClusterUser<'f>, BackendFinding)> {
+) -> Vec<(&'u ClusterUser<'f>, BackendProblem)> {
     let Some(lasting) = load.lasting else {
         return Vec::new();
     };
@@ -48,26 +49,26 @@ pub(super) fn findings<'u, 'f>(
         return of_shared_cluster(users, load, lasting);
     }
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for user in users {
         let past = user.past();
         let open = OpenRequests::new(lasting, load.has_responded, &past, usual_wait(&past));
         let found = match &user.rule {
-            Some(rule) => silent_key_server(user, rule, lasting).or_else(|| finding(user, rule, load, open)),
+            Some(rule) => silent_key_server(user, rule, lasting).or_else(|| problem(user, rule, load, open)),
             None => silent_connections(user, lasting),
         };
-        findings.extend(found.map(|found| (user, found)));
+        problems.extend(found.map(|found| (user, found)));
     }
-    findings
+    problems
 }
 
-/// The findings for a cluster that several rules share. Its requests are judged together, and reported for the rules
+/// The problems for a cluster that several rules share. Its requests are judged together, and reported for the rules
 /// that they may belong to.
 fn of_shared_cluster<'u, 'f>(
     users: &'u [ClusterUser<'f>],
     load: &ClusterLoad,
     lasting: LastingLoad,
-) -> Vec<(&'u ClusterUser<'f>, BackendFinding)> {
+) -> Vec<(&'u ClusterUser<'f>, BackendProblem)> {
     let SuspectedRules { suspected, cleared } = SuspectedRules::among(users);
 
     let past_of_all = Past::sum(suspected.iter().chain(&cleared).map(|(_, past)| past));
@@ -80,16 +81,16 @@ fn of_shared_cluster<'u, 'f>(
     let has_responded = load.has_responded && past.last_request.is_some();
     let of_suspected = OpenRequests::new(without_usual_load(lasting, &cleared), has_responded, &past, usual);
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for (user, _) in &suspected {
         let Some(rule) = &user.rule else { continue };
-        let mut found = finding(user, rule, load, of_all);
+        let mut found = problem(user, rule, load, of_all);
         if found.is_none() && !cleared.is_empty() {
-            found = finding(user, rule, load, of_suspected);
+            found = problem(user, rule, load, of_suspected);
         }
-        findings.extend(found.map(|found| (*user, found)));
+        problems.extend(found.map(|found| (*user, found)));
     }
-    findings
+    problems
 }
 
 fn longest_usual_wait(rules: &[RuleWithPast<'_, '_>]) -> Option<u64> {
@@ -117,13 +118,13 @@ fn without_usual_load(lasting: LastingLoad, responding: &[RuleWithPast<'_, '_>])
     }
 }
 
-/// The finding for `rule` of `user`, if the `open` requests hang.
-fn finding(
+/// The problem for `rule` of `user`, if the `open` requests hang.
+fn problem(
     user: &ClusterUser<'_>,
     rule: &ServedRule<'_>,
     load: &ClusterLoad,
     open: OpenRequests<'_>,
-) -> Option<BackendFinding> {
+) -> Option<BackendProblem> {
     let open = OpenRequests {
         // The request timeout starts after the filters.
         timeout: if user.service.is_some() { None } else { timeout(rule.ir) },
@@ -143,34 +144,34 @@ fn finding(
     };
     let backend = only_backend(&backends);
     let object = backend.clone().unwrap_or_else(|| user.subject());
-    let finding = open.with_facts(catalogue::REQUESTS_HANG.found(object, cause));
-    let mut finding = user
-        .with_sharing_note(finding)
+    let problem = open.with_facts(catalogue::REQUESTS_HANG.problem(object, cause));
+    let mut problem = user
+        .with_sharing_note(problem)
         .fix(format!("find out what blocks {names}, or restart it"));
 
     if let Some(service) = &user.service {
         let (owner, path) = service.owner(rule);
-        finding.cause = format!("{}; it is the service in `{path}` of {owner}", finding.cause);
-        finding.object = owner;
-        finding = finding.at(path);
+        problem.cause = format!("{}; it is the service in `{path}` of {owner}", problem.cause);
+        problem.object = owner;
+        problem = problem.at(path);
     } else if open.timeout.is_none() {
-        finding = finding.fix(timeout_advice(rule));
+        problem = problem.fix(timeout_advice(rule));
     }
-    Some((finding, backend))
+    Some((problem, backend))
 }
 
-/// The finding for a key server that has never responded. Envoy asks it in the background, so this needs no request.
-fn silent_key_server(user: &ClusterUser<'_>, rule: &ServedRule<'_>, lasting: LastingLoad) -> Option<BackendFinding> {
+/// The problem for a key server that has never responded. Envoy asks it in the background, so this needs no request.
+fn silent_key_server(user: &ClusterUser<'_>, rule: &ServedRule<'_>, lasting: LastingLoad) -> Option<BackendProblem> {
     let service = user
         .service
         .as_ref()
         .filter(|service| service.cause == Some(Cause::Jwks) && lasting.is_silent)?;
-    let mut finding = service.unavailable(rule, false).fact(
+    let mut problem = service.unavailable(rule, false).fact(
         "server",
         "it accepts the request and hasn't responded, so requests with a token wait",
     );
-    finding.severity = Severity::Warning;
-    Some((finding, only_backend(&user.backends())))
+    problem.severity = Severity::Warning;
+    Some((problem, only_backend(&user.backends())))
 }
 
 /// The request timeout of `route` in milliseconds; `None` if it is off.
@@ -273,20 +274,20 @@ impl<'p> OpenRequests<'p> {
         self.usual.is_some() || (!self.is_grpc && (!self.has_responded || self.past.length >= LONGEST_POLL))
     }
 
-    fn with_facts(&self, mut finding: Finding) -> Finding {
+    fn with_facts(&self, mut problem: Problem) -> Problem {
         if let Some(usual) = self.usual {
-            finding = finding.fact(
+            problem = problem.fact(
                 "before",
                 format!("99 % of the responses began within {} ms", usual.max(1)),
             );
         }
         match self.past.last_request {
-            Some(_) if self.lasting.answered > 0 => finding,
+            Some(_) if self.lasting.answered > 0 => problem,
             Some(last) => {
                 let seconds = self.past.now.saturating_sub(last) / 1000;
-                finding.fact("last", format!("the last request ended {} ago", age(seconds)))
+                problem.fact("last", format!("the last request ended {} ago", age(seconds)))
             }
-            None => finding.fact("last", "the agent has seen no request end"),
+            None => problem.fact("last", "the agent has seen no request end"),
         }
     }
 }
@@ -332,8 +333,8 @@ fn timeout_advice(rule: &ServedRule<'_>) -> Fix {
     format!("the request timeout is off: unless the rule has streams, set {field}, so that clients get a 504").into()
 }
 
-/// The finding for open TCP connections to a backend that has never sent a byte.
-fn silent_connections(user: &ClusterUser<'_>, lasting: LastingLoad) -> Option<BackendFinding> {
+/// The problem for open TCP connections to a backend that has never sent a byte.
+fn silent_connections(user: &ClusterUser<'_>, lasting: LastingLoad) -> Option<BackendProblem> {
     let open = lasting.waiting_at_most;
     // A protocol without replies keeps sending on its connections.
     let is_one_way = lasting.has_sent_bytes && lasting.sent == 0;
@@ -344,8 +345,8 @@ fn silent_connections(user: &ClusterUser<'_>, lasting: LastingLoad) -> Option<Ba
     let names = describe_backends(&backends);
     let backend = only_backend(&backends);
     let cause = format!("{open} connections hang: {names} accepts them, and has never sent anything back");
-    let finding = catalogue::REQUESTS_HANG
-        .found(backend.clone().unwrap_or_else(|| user.subject()), cause)
+    let problem = catalogue::REQUESTS_HANG
+        .problem(backend.clone().unwrap_or_else(|| user.subject()), cause)
         .fix(format!("find out what blocks {names}, or restart it"));
-    Some((finding, backend))
+    Some((problem, backend))
 }

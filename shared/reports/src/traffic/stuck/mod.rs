@@ -15,30 +15,30 @@ use gateway_evidence::admin::load::ClusterLoad;
 use gateway_translate::engine::assembly::RouteId;
 
 use crate::facts::ExplainContext;
-use crate::facts::traffic::RuleFinding;
+use crate::facts::traffic::RuleProblem;
 
-/// The findings of all queried fleets.
-pub(super) fn findings(context: &ExplainContext<'_>) -> Vec<(RouteId, RuleFinding)> {
+/// The problems of all queried fleets.
+pub(super) fn problems(context: &ExplainContext<'_>) -> Vec<(RouteId, RuleProblem)> {
     let Some(live) = context.live else {
         return Vec::new();
     };
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     for ir_key in live.fleets.keys() {
         for (cluster, load) in loads(context, ir_key) {
             if load.lasting.is_none() && !load.has_overflowed {
                 continue;
             }
             let users = users::of_cluster(context, ir_key, cluster);
-            for (user, finding) in hanging::findings(&users, &load) {
-                findings.push(user.rule_finding(finding));
+            for (user, problem) in hanging::problems(&users, &load) {
+                problems.push(user.rule_problem(problem));
             }
             for user in &users {
-                findings.extend(queue::finding(user, &load).map(|finding| user.rule_finding(finding)));
+                problems.extend(queue::problem(user, &load).map(|problem| user.rule_problem(problem)));
             }
         }
-        findings.extend(standby::findings(context, ir_key));
+        problems.extend(standby::problems(context, ir_key));
     }
-    findings
+    problems
 }
 
 /// The open requests of each cluster, at all proxies of a fleet that responded.

@@ -6,7 +6,7 @@ use gateway_evidence::requests::WINDOW_SECONDS;
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
 
-use super::users::{BackendFinding, ClusterUser, Past, describe_backends, only_backend};
+use super::users::{BackendProblem, ClusterUser, Past, describe_backends, only_backend};
 use crate::traffic::rule::{ServedRule, Setting};
 
 const MAX_CONNECTIONS: &str = "spec.circuitBreaker.maxConnections";
@@ -20,8 +20,8 @@ const MIN_WAIT: u64 = 100;
 /// The mean wait needs this many requests.
 const MIN_REQUESTS: u64 = 5;
 
-/// The finding for the requests of `user` that queue, if that adds at least half to their time.
-pub(super) fn finding(user: &ClusterUser<'_>, load: &ClusterLoad) -> Option<BackendFinding> {
+/// The problem for the requests of `user` that queue, if that adds at least half to their time.
+pub(super) fn problem(user: &ClusterUser<'_>, load: &ClusterLoad) -> Option<BackendProblem> {
     let rule = user.rule.as_ref()?;
     let queued = load.lasting.map_or(0, |lasting| lasting.queued_at_limit);
     let is_long = queued >= MIN_QUEUED && queued.saturating_mul(2) >= load.in_flight;
@@ -43,17 +43,17 @@ pub(super) fn finding(user: &ClusterUser<'_>, load: &ClusterLoad) -> Option<Back
 
     let definition = catalogue::REQUESTS_QUEUE;
     let limit = load.max_connections;
-    let mut finding = if let Some(service) = &user.service {
+    let mut problem = if let Some(service) = &user.service {
         let (owner, path) = service.owner(rule);
         let cause = format!("{waiting}: its circuitBreaker.maxConnections is {limit}");
         let fix = format!("raise `backendSettings.circuitBreaker.maxConnections` in `{path}` of {owner}");
-        definition.found(owner, cause).at(path).fix(fix)
+        definition.problem(owner, cause).at(path).fix(fix)
     } else if let Some(setting) = reached_limit(rule, load) {
         let field = setting.path.trim_start_matches("spec.");
         let cause = format!("{waiting}: {field} is {}", setting.value_text());
         let raised = setting.value.as_u64().unwrap_or_default().saturating_mul(2);
         definition
-            .found(setting.object.clone(), cause)
+            .problem(setting.object.clone(), cause)
             .fix(Fix::set(&setting.object, &setting.path, raised.max(DEFAULT_LIMIT)))
             .at(setting.path)
     } else {
@@ -66,17 +66,17 @@ pub(super) fn finding(user: &ClusterUser<'_>, load: &ClusterLoad) -> Option<Back
             None
         };
         definition
-            .found(backend.unwrap_or_else(|| user.subject()), cause)
+            .problem(backend.unwrap_or_else(|| user.subject()), cause)
             .fix(raise)
     };
 
     if let Some((queue, backend)) = wait {
         let times = format!("{queue} ms in the queue and {backend} ms in the backend, on average");
-        finding = finding.fact("time", times);
+        problem = problem.fact("time", times);
     }
-    let finding = user.with_sharing_note(finding);
+    let problem = user.with_sharing_note(problem);
     // The backend isn't to blame.
-    Some((finding.fix(format!("make {names} respond sooner")), None))
+    Some((problem.fix(format!("make {names} respond sooner")), None))
 }
 
 /// The mean milliseconds of recent requests in the queue and in the backend, if the former matter.

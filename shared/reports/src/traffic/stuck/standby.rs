@@ -8,28 +8,28 @@ use gateway_findings::catalogue;
 use gateway_ir::destination::DestinationSetting;
 use gateway_translate::engine::assembly::RouteId;
 
-use super::users::{self, BackendFinding, ClusterUser, describe_backends, only_backend};
+use super::users::{self, BackendProblem, ClusterUser, describe_backends, only_backend};
 use crate::facts::ExplainContext;
-use crate::facts::traffic::RuleFinding;
+use crate::facts::traffic::RuleProblem;
 use crate::traffic::backends;
 
 /// Envoy's overprovisioning factor: a priority gets this percentage of its healthy share of the requests.
 const OVERPROVISIONING: usize = 140;
 
-/// The findings of one fleet, once for each proxy.
-pub(super) fn findings(context: &ExplainContext<'_>, ir_key: &Arc<str>) -> Vec<(RouteId, RuleFinding)> {
-    let mut findings = Vec::new();
+/// The problems of one fleet, once for each proxy.
+pub(super) fn problems(context: &ExplainContext<'_>, ir_key: &Arc<str>) -> Vec<(RouteId, RuleProblem)> {
+    let mut problems = Vec::new();
     for admin in context.admin_facts(ir_key) {
         for (cluster, regions) in &admin.regions {
             let Some(preferred) = Preferred::if_overtaken(regions) else {
                 continue;
             };
             for user in users::of_cluster(context, ir_key, cluster) {
-                findings.extend(preferred.finding(&user).map(|finding| user.rule_finding(finding)));
+                problems.extend(preferred.problem(&user).map(|problem| user.rule_problem(problem)));
             }
         }
     }
-    findings
+    problems
 }
 
 /// The endpoints of a cluster that are no standby.
@@ -59,7 +59,7 @@ impl Preferred {
         share.unwrap_or_default()
     }
 
-    fn finding(&self, user: &ClusterUser<'_>) -> Option<BackendFinding> {
+    fn problem(&self, user: &ClusterUser<'_>) -> Option<BackendProblem> {
         let (standby, preferred): (Vec<&DestinationSetting>, Vec<&DestinationSetting>) = user
             .settings
             .iter()
@@ -83,14 +83,14 @@ impl Preferred {
         };
 
         let backend = only_backend(&objects);
-        let mut finding = catalogue::STANDBY_SERVES.found(backend.clone().unwrap_or_else(|| user.subject()), cause);
+        let mut problem = catalogue::STANDBY_SERVES.problem(backend.clone().unwrap_or_else(|| user.subject()), cause);
         if let Some(rule) = &user.rule
             && healthy == 0
         {
             let unhealthy = backends::unhealthy(rule, &preferred, Some(total));
-            finding = finding.fact("health", unhealthy.cause);
-            finding.evidence.extend(unhealthy.evidence);
+            problem = problem.fact("health", unhealthy.cause);
+            problem.evidence.extend(unhealthy.evidence);
         }
-        Some((finding.fix(format!("make {names} healthy again")), backend))
+        Some((problem.fix(format!("make {names} healthy again")), backend))
     }
 }

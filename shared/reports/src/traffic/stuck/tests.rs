@@ -9,7 +9,7 @@ use gateway_evidence::live::{
     AdminFacts, EndpointCount, FleetEvidence, LiveEvidence, MaybeKnown, ProxyFacts, RegionHealth,
 };
 use gateway_evidence::requests::RuleId;
-use gateway_findings::report::Finding;
+use gateway_findings::problem::Problem;
 use gateway_fixtures::{translate, with_class};
 use gateway_resources::decode;
 
@@ -104,22 +104,22 @@ fn waiting(waiting: u64, sent: u64, answered: u64) -> ClusterLoad {
     }
 }
 
-fn findings(manifests: &str, load: ClusterLoad, past: RuleHistory) -> Vec<Finding> {
+fn problems(manifests: &str, load: ClusterLoad, past: RuleHistory) -> Vec<Problem> {
     let admin = AdminFacts {
         loads: [(CLUSTER.to_owned(), load)].into(),
         endpoints: [(CLUSTER.to_owned(), EndpointCount { healthy: 3, total: 3 })].into(),
         ..AdminFacts::default()
     };
-    findings_of(manifests, admin, past)
+    problems_of(manifests, admin, past)
 }
 
-fn findings_of(manifests: &str, admin: AdminFacts, past: RuleHistory) -> Vec<Finding> {
-    let found = findings_by_route(manifests, admin, vec![("cart", past)]);
-    found.into_iter().map(|(_, finding)| finding).collect()
+fn problems_of(manifests: &str, admin: AdminFacts, past: RuleHistory) -> Vec<Problem> {
+    let found = problems_by_route(manifests, admin, vec![("cart", past)]);
+    found.into_iter().map(|(_, problem)| problem).collect()
 }
 
-/// The findings with the names of their Routes, given the past of each Route's first rule.
-fn findings_by_route(manifests: &str, admin: AdminFacts, pasts: Vec<(&str, RuleHistory)>) -> Vec<(String, Finding)> {
+/// The problems with the names of their Routes, given the past of each Route's first rule.
+fn problems_by_route(manifests: &str, admin: AdminFacts, pasts: Vec<(&str, RuleHistory)>) -> Vec<(String, Problem)> {
     let ir_key: Arc<str> = Arc::from("shop/edge");
     let proxy = ProxyFacts {
         connected: true,
@@ -151,10 +151,10 @@ fn findings_by_route(manifests: &str, admin: AdminFacts, pasts: Vec<(&str, RuleH
     };
     let outcome = translate(decode::applied("f", &with_class(manifests)));
     let sources = Sources::default();
-    let found = super::findings(&ExplainContext::new(&outcome, &sources, Some(&live)));
+    let found = super::problems(&ExplainContext::new(&outcome, &sources, Some(&live)));
     found
         .into_iter()
-        .map(|(route, found)| (route.key.name.to_string(), found.finding))
+        .map(|(route, found)| (route.key.name.to_string(), found.problem))
         .collect()
 }
 
@@ -167,7 +167,7 @@ fn reported_with_shared_cluster(load: ClusterLoad, cart: RuleHistory, other: Rul
         ..AdminFacts::default()
     };
     let pasts = vec![("cart", cart), ("other", other)];
-    let found = findings_by_route(&format!("{manifests}{LEAN_NEIGHBOR}"), admin, pasts);
+    let found = problems_by_route(&format!("{manifests}{LEAN_NEIGHBOR}"), admin, pasts);
     found.into_iter().map(|(route, _)| route).collect()
 }
 
@@ -188,8 +188,8 @@ fn long_polls_in_a_shared_cluster_are_not_reported_for_a_route_with_quick_respon
     }
 }
 
-fn causes(findings: &[Finding]) -> Vec<&str> {
-    findings.iter().map(|finding| finding.cause.as_str()).collect()
+fn causes(problems: &[Problem]) -> Vec<&str> {
+    problems.iter().map(|problem| problem.cause.as_str()).collect()
 }
 
 #[test]
@@ -197,7 +197,7 @@ fn requests_hang_if_none_ends_with_or_without_a_past_and_new_arrivals() {
     for past in [RuleHistory::default(), steady(in_backend(5), 35)] {
         for sent in [0, 3] {
             assert_eq!(
-                causes(&findings(MANIFESTS, waiting(174, sent, 0), past.clone())),
+                causes(&problems(MANIFESTS, waiting(174, sent, 0), past.clone())),
                 ["174 requests hang: Service shop/cart accepts them and doesn't respond"]
             );
         }
@@ -211,7 +211,7 @@ fn one_endpoint_that_hangs_is_named_while_the_others_respond() {
         ..waiting(40, 3, 2)
     };
     assert_eq!(
-        causes(&findings(MANIFESTS, load, steady(in_backend(5), 0))),
+        causes(&problems(MANIFESTS, load, steady(in_backend(5), 0))),
         ["40 requests hang: Service shop/cart accepts them at 10.0.0.2:8080 and doesn't respond"]
     );
 }
@@ -219,7 +219,7 @@ fn one_endpoint_that_hangs_is_named_while_the_others_respond() {
 #[test]
 fn small_share_hangs_while_others_get_responses_but_a_short_pause_of_all_does_not() {
     for (answered, expected) in [(3, 1), (0, 0)] {
-        let found = findings(MANIFESTS, waiting(6, 3, answered), steady(in_backend(5), 0));
+        let found = problems(MANIFESTS, waiting(6, 3, answered), steady(in_backend(5), 0));
         assert_eq!(found.len(), expected, "{found:?}");
     }
 }
@@ -227,7 +227,7 @@ fn small_share_hangs_while_others_get_responses_but_a_short_pause_of_all_does_no
 #[test]
 fn long_polls_that_wait_as_long_as_before_do_not_hang() {
     for (seconds_ago, sent) in [(0, 3), (25, 0)] {
-        let found = findings(
+        let found = problems(
             MANIFESTS,
             waiting(150, sent, 0),
             steady(in_backend(30_000), seconds_ago),
@@ -240,14 +240,14 @@ fn long_polls_that_wait_as_long_as_before_do_not_hang() {
 fn open_streams_do_not_hang() {
     let mut load = waiting(100, 1, 1);
     load.lasting.as_mut().unwrap().waiting_at_least = 0;
-    let found = findings(MANIFESTS, load, steady(in_backend(5), 60));
+    let found = problems(MANIFESTS, load, steady(in_backend(5), 60));
     assert!(found.is_empty(), "{found:?}");
 }
 
 #[test]
 fn burst_of_requests_that_a_short_timeout_would_end_does_not_hang() {
     let manifests = MANIFESTS.replace("request: 0s", "request: 5s");
-    let found = findings(&manifests, waiting(100, 0, 0), steady(in_backend(5), 0));
+    let found = problems(&manifests, waiting(100, 0, 0), steady(in_backend(5), 0));
     assert!(found.is_empty(), "{found:?}");
 }
 
@@ -256,7 +256,7 @@ fn queue_at_the_connection_limit_is_reported_on_the_policy() {
     let mut load = waiting(2, 5, 5);
     load.max_connections = 2;
     load.lasting.as_mut().unwrap().queued_at_limit = 28;
-    let found = findings(&format!("{MANIFESTS}{TWO_CONNECTIONS}"), load, RuleHistory::default());
+    let found = problems(&format!("{MANIFESTS}{TWO_CONNECTIONS}"), load, RuleHistory::default());
     assert_eq!(
         causes(&found),
         ["28 requests wait for a connection to Service shop/cart: circuitBreaker.maxConnections is 2"]
@@ -277,13 +277,13 @@ fn time_before_a_connection_is_a_queue_only_if_the_circuit_breaker_overflowed() 
             max_connections: 2,
             ..waiting(0, 0, 0)
         };
-        let found = findings(&format!("{MANIFESTS}{TWO_CONNECTIONS}"), load, steady(time, 5));
+        let found = problems(&format!("{MANIFESTS}{TWO_CONNECTIONS}"), load, steady(time, 5));
         assert_eq!(found.len(), expected, "{found:?}");
     }
 }
 
 #[test]
-fn standby_without_a_preferred_backend_in_its_cluster_is_no_finding() {
+fn standby_without_a_preferred_backend_in_its_cluster_is_no_problem() {
     let standby = RegionHealth {
         endpoints: EndpointCount { healthy: 1, total: 1 },
         is_standby: true,
@@ -292,6 +292,6 @@ fn standby_without_a_preferred_backend_in_its_cluster_is_no_finding() {
         regions: [(CLUSTER.to_owned(), [(format!("{CLUSTER}/backend/0"), standby)].into())].into(),
         ..AdminFacts::default()
     };
-    let found = findings_of(MANIFESTS, admin, RuleHistory::default());
+    let found = problems_of(MANIFESTS, admin, RuleHistory::default());
     assert!(found.is_empty(), "{found:?}");
 }

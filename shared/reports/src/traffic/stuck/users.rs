@@ -6,7 +6,8 @@ use std::sync::Arc;
 use gateway_evidence::cause::Cause;
 use gateway_evidence::history::{Interval, RuleHistory, TrafficCounts, TrafficHistory};
 use gateway_evidence::requests::RuleId;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 use gateway_ir::destination::DestinationSetting;
 use gateway_translate::decision::RouteFragment;
@@ -14,7 +15,7 @@ use gateway_translate::engine::assembly::RouteId;
 
 use crate::facts::ExplainContext;
 use crate::facts::provenance::{clusters, only_cluster};
-use crate::facts::traffic::RuleFinding;
+use crate::facts::traffic::RuleProblem;
 use crate::traffic::down::{in_cluster, possible_users};
 use crate::traffic::rule::{RuleBackend, ServedRule, parents_in_fleet};
 use crate::traffic::services::{self, RuleDependency};
@@ -91,8 +92,8 @@ fn has_backends_in(rule: &ServedRule<'_>, cluster: &str) -> bool {
     !is_mirror && clusters(rule.ir).any(|name| name == cluster)
 }
 
-/// A finding, with the Service or Backend that it is about.
-pub(super) type BackendFinding = (Finding, Option<ReportedObject>);
+/// A problem, with the Service or Backend that it is about.
+pub(super) type BackendProblem = (Problem, Option<ReportedObject>);
 
 impl<'f> ClusterUser<'f> {
     /// The Route.
@@ -105,13 +106,13 @@ impl<'f> ClusterUser<'f> {
         self.context.has_several_routes(self.ir_key, self.cluster)
     }
 
-    /// `finding`, which counts the cluster's requests, with a note if those aren't only this Route's.
-    pub(super) fn with_sharing_note(&self, finding: Finding) -> Finding {
+    /// `problem`, which counts the cluster's requests, with a note if those aren't only this Route's.
+    pub(super) fn with_sharing_note(&self, problem: Problem) -> Problem {
         if !self.shares_cluster() {
-            return finding;
+            return problem;
         }
         let note = "several Routes share the backend's cluster, and Envoy counts their open requests together";
-        finding.fact("shared", note)
+        problem.fact("shared", note)
     }
 
     /// The objects that `settings` are made from.
@@ -155,21 +156,21 @@ impl<'f> ClusterUser<'f> {
         }
     }
 
-    /// `finding` as one of this rule.
-    pub(super) fn rule_finding(&self, (finding, backend): BackendFinding) -> (RouteId, RuleFinding) {
+    /// `problem` as one of this rule.
+    pub(super) fn rule_problem(&self, (problem, backend): BackendProblem) -> (RouteId, RuleProblem) {
         let route = RouteId {
             kind: self.route.kind,
             key: self.route.key.clone(),
         };
-        let rule_finding = RuleFinding {
+        let rule_problem = RuleProblem {
             ir_key: Arc::clone(self.ir_key),
             rule: self.rule.map_or(0, |rule| rule.index),
             backend,
             status: None,
             stops_rule: false,
-            finding,
+            problem,
         };
-        (route, rule_finding)
+        (route, rule_problem)
     }
 }
 

@@ -11,7 +11,8 @@ use gateway_evidence::live::{InfraFacts, MaybeKnown};
 use gateway_evidence::service::{ForeignEndpoint, PortTarget, ProxyService, ProxyServicePort, ServiceState};
 use gateway_findings::catalogue::{LISTENER_UNREACHABLE, LOAD_BALANCER_FAILS, NO_ADDRESS, NO_SERVICE};
 use gateway_findings::fix::Fix;
-use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::shell::ShellCommand;
 use gateway_findings::words::list;
 use gateway_ir::infra::{ListenerPort, ProtocolType};
@@ -43,16 +44,16 @@ struct ServiceMismatch {
     cause: String,
 }
 
-/// The findings on the way to the Envoy listeners with the names `listeners`, in the fleet `ir_key`.
+/// The problems on the way to the Envoy listeners with the names `listeners`, in the fleet `ir_key`.
 ///
 /// # Errors
 /// With the reason, if the fleet's Service couldn't be read.
-pub fn findings(
+pub fn problems(
     context: &ExplainContext<'_>,
     ir_key: &Arc<str>,
     subject: &ReportedObject,
     listeners: &BTreeSet<String>,
-) -> Result<Vec<Finding>, String> {
+) -> Result<Vec<Problem>, String> {
     let Some(infra) = context.infra(ir_key) else {
         return Ok(Vec::new());
     };
@@ -64,7 +65,7 @@ pub fn findings(
         Some(MaybeKnown::Is(ServiceState::Deleting(key))) => {
             let cause = format!("Service {key} is being deleted, so clients can't rely on reaching {ir_key}");
             let fix = "find out which finalizer holds the Service: the agent creates a new one when it is gone";
-            return Ok(vec![NO_SERVICE.found(subject.clone(), cause).fix(fix)]);
+            return Ok(vec![NO_SERVICE.problem(subject.clone(), cause).fix(fix)]);
         }
     };
 
@@ -79,21 +80,21 @@ pub fn findings(
         ));
     }
 
-    let mut findings = Vec::new();
+    let mut problems = Vec::new();
     let needed = needed_ports(context, ir_key, subject, listeners);
     for mismatch in mismatches(service, infra, &needed) {
-        findings.push(unreachable(context, ir_key, subject, infra, service, mismatch));
+        problems.push(unreachable(context, ir_key, subject, infra, service, mismatch));
     }
-    findings.extend(foreign_endpoint(subject, service));
+    problems.extend(foreign_endpoint(subject, service));
     let index = context.index(ir_key);
     for port in needed.iter().filter(|port| port.protocol == "TCP") {
-        findings.extend(protocols::finding(subject, service, &index, port.target, port.has_tls));
+        problems.extend(protocols::problem(subject, service, &index, port.target, port.has_tls));
     }
     match no_address(ir_key, subject, infra, Some(service)) {
-        Some(finding) => findings.push(finding),
-        None => findings.extend(warning_event(subject, service)),
+        Some(problem) => problems.push(problem),
+        None => problems.extend(warning_event(subject, service)),
     }
-    Ok(findings)
+    Ok(problems)
 }
 
 /// Where and for whom `service` is open, unless that is the listeners' ports for all clients.
@@ -110,25 +111,25 @@ pub(super) fn access_notes(service: &ProxyService) -> Vec<String> {
     notes
 }
 
-/// The finding for endpoints of `service` that are no proxies. They may forward to one, so it is a warning.
-fn foreign_endpoint(subject: &ReportedObject, service: &ProxyService) -> Option<Finding> {
+/// The problem for endpoints of `service` that are no proxies. They may forward to one, so it is a warning.
+fn foreign_endpoint(subject: &ReportedObject, service: &ProxyService) -> Option<Problem> {
     let ForeignEndpoint { address, slice } = service.foreign_endpoints.first()?;
     let key = &service.key;
     let cause = format!("Service {key} sends connections to {address}, which is no proxy pod");
-    let mut finding = LISTENER_UNREACHABLE.found(subject.clone(), cause);
-    finding.severity = Severity::Warning;
+    let mut problem = LISTENER_UNREACHABLE.problem(subject.clone(), cause);
+    problem.severity = Severity::Warning;
     let fix = "delete that EndpointSlice if it was added by hand, or else correct the Service's selector";
-    Some(finding.fact("EndpointSlice", slice).fix(fix))
+    Some(problem.fact("EndpointSlice", slice).fix(fix))
 }
 
-fn absent_service(ir_key: &str, subject: &ReportedObject, infra: &InfraFacts) -> Finding {
+fn absent_service(ir_key: &str, subject: &ReportedObject, infra: &InfraFacts) -> Problem {
     let mut cause = format!("{ir_key} has no Service, so no client can connect");
     let mut fix = "wait for the agent to create it; `kubectl gateway check` shows whether an agent is the leader";
     if let Some(why) = &infra.unapplied {
         cause = format!("{cause}: {why}");
         fix = NO_SERVICE.fix;
     }
-    NO_SERVICE.found(subject.clone(), cause).fix(fix)
+    NO_SERVICE.problem(subject.clone(), cause).fix(fix)
 }
 
 /// The ports that the Envoy `listeners` need. A Gateway needs only its own, even if it shares the fleet.
@@ -221,7 +222,7 @@ fn mismatches(service: &ProxyService, infra: &InfraFacts, needed: &BTreeSet<Need
         severity: Severity::Error,
         cause,
     };
-    // Proxies that aren't ready have their own finding.
+    // Proxies that aren't ready have their own problem.
     if infra.ready > 0 && !service.has_ready_endpoint {
         return vec![error(format!(
             "Service {key} has no ready endpoint, although a proxy is ready, so no client can connect"
@@ -309,7 +310,7 @@ fn wrong_target(found: &ProxyServicePort, needed: i64) -> Option<String> {
     }
 }
 
-/// The finding for `mismatch`. Its cause is a change that wasn't applied, or else the EnvoyProxy's patch.
+/// The problem for `mismatch`. Its cause is a change that wasn't applied, or else the EnvoyProxy's patch.
 fn unreachable(
     context: &ExplainContext<'_>,
     ir_key: &str,
@@ -317,31 +318,31 @@ fn unreachable(
     infra: &InfraFacts,
     service: &ProxyService,
     mismatch: ServiceMismatch,
-) -> Finding {
+) -> Problem {
     let ServiceMismatch { severity, cause } = mismatch;
-    let mut finding = LISTENER_UNREACHABLE.found(subject.clone(), cause);
-    finding.severity = severity;
+    let mut problem = LISTENER_UNREACHABLE.problem(subject.clone(), cause);
+    problem.severity = severity;
 
     if let Some(why) = &infra.unapplied {
-        finding.cause = format!("{}: {why}", finding.cause);
-        finding = finding.fix("correct what keeps the change from being applied: the agent retries it");
+        problem.cause = format!("{}: {why}", problem.cause);
+        problem = problem.fix("correct what keeps the change from being applied: the agent retries it");
     } else if let Some(proxy) = patching_envoy_proxy(context, ir_key) {
         if context.may_name_object(&proxy) {
-            finding = finding
+            problem = problem
                 .at(SERVICE_PATCH)
                 .fix(format!("correct `{SERVICE_PATCH}` of {proxy}"));
-            finding.object = proxy;
+            problem.object = proxy;
         } else {
-            finding = finding.fix(format!(
+            problem = problem.fix(format!(
                 "ask the Gateway's owner to correct `{SERVICE_PATCH}` of its EnvoyProxy"
             ));
         }
     } else {
         let fix = "if this lasts, find what changes the Service or the listener: an admission webhook, another \
                    controller, or a patch";
-        finding = finding.fix(fix);
+        problem = problem.fix(fix);
     }
-    finding.fixes(describe(context, service))
+    problem.fixes(describe(context, service))
 }
 
 /// The EnvoyProxy that patches the fleet's Service. The Gateway's own one takes precedence over its class's.
@@ -360,13 +361,13 @@ fn describe(context: &ExplainContext<'_>, service: &ProxyService) -> Option<Fix>
     may_read.then(|| Fix::command(command.to_string()))
 }
 
-/// The finding for a fleet without an address. An address that the Gateway requests doesn't replace a load balancer.
+/// The problem for a fleet without an address. An address that the Gateway requests doesn't replace a load balancer.
 fn no_address(
     ir_key: &str,
     subject: &ReportedObject,
     infra: &InfraFacts,
     service: Option<&ProxyService>,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let pending = service.filter(|service| service.awaits_load_balancer);
     if !infra.addresses.is_empty() && pending.is_none() {
         return None;
@@ -376,34 +377,34 @@ fn no_address(
     } else {
         format!("the load balancer of {ir_key} has no address")
     };
-    let mut finding = NO_ADDRESS.found(subject.clone(), cause);
+    let mut problem = NO_ADDRESS.problem(subject.clone(), cause);
     let Some(service) = service else {
-        return Some(finding.fix(NO_ADDRESS.fix));
+        return Some(problem.fix(NO_ADDRESS.fix));
     };
 
-    finding = finding.fact("Service", service.key.to_string());
+    problem = problem.fact("Service", service.key.to_string());
     Some(match &service.warning {
         Ok(Some(warning)) => {
-            finding.cause = format!("{}: {warning}", finding.cause);
-            finding.fix("correct what the Service's Event names: the load balancer's controller retries")
+            problem.cause = format!("{}: {warning}", problem.cause);
+            problem.fix("correct what the Service's Event names: the load balancer's controller retries")
         }
         Ok(None) if pending.is_none() => {
-            finding.fix("give the Service an address: see `envoyService` of the Gateway's EnvoyProxy")
+            problem.fix("give the Service an address: see `envoyService` of the Gateway's EnvoyProxy")
         }
-        Ok(None) => finding.fix(NO_ADDRESS.fix),
-        Err(why) => finding.fact("Events", format!("not read: {why}")).fix(NO_ADDRESS.fix),
+        Ok(None) => problem.fix(NO_ADDRESS.fix),
+        Err(why) => problem.fact("Events", format!("not read: {why}")).fix(NO_ADDRESS.fix),
     })
 }
 
-/// The finding for a Warning Event of a Service that has an address.
-fn warning_event(subject: &ReportedObject, service: &ProxyService) -> Option<Finding> {
+/// The problem for a Warning Event of a Service that has an address.
+fn warning_event(subject: &ReportedObject, service: &ProxyService) -> Option<Problem> {
     let Ok(Some(warning)) = &service.warning else {
         return None;
     };
     let cause = format!("Service {} has a Warning Event: {warning}", service.key);
     Some(
         LOAD_BALANCER_FAILS
-            .found(subject.clone(), cause)
+            .problem(subject.clone(), cause)
             .fix("correct what the Event names: the controller retries"),
     )
 }

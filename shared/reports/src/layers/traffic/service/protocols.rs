@@ -2,18 +2,19 @@
 
 use gateway_evidence::service::{PortTarget, ProxyService};
 use gateway_findings::catalogue::LOAD_BALANCER_PROTOCOL;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 
 use crate::facts::index::XdsIndex;
 
-/// The finding for the listener at Envoy's TCP port `target`, if the load balancer of `service` doesn't fit it.
-pub(super) fn finding(
+/// The problem for the listener at Envoy's TCP port `target`, if the load balancer of `service` doesn't fit it.
+pub(super) fn problem(
     subject: &ReportedObject,
     service: &ProxyService,
     index: &XdsIndex,
     target: i64,
     has_tls: bool,
-) -> Option<Finding> {
+) -> Option<Problem> {
     let mut ports = service.ports.iter();
     let port = ports.find(|port| port.protocol == "TCP" && port.target == PortTarget::Number(target))?;
     let mut sockets = index.sockets.values();
@@ -36,6 +37,6 @@ pub(super) fn finding(
         "at port {}, the load balancer of Service {} {mismatch}",
         port.port, service.key
     );
-    let finding = LOAD_BALANCER_PROTOCOL.found(subject.clone(), cause);
-    Some(finding.fact("annotation", annotation).fix(fix))
+    let problem = LOAD_BALANCER_PROTOCOL.problem(subject.clone(), cause);
+    Some(problem.fact("annotation", annotation).fix(fix))
 }

@@ -23,8 +23,8 @@ spec:
   listeners: [{name: http, port: 80, protocol: HTTP}, {name: dns, port: 80, protocol: UDP}]
 ";
 
-/// The severity, code and cause of each finding of the Gateway, or why they are unknown.
-fn findings_with(service: MaybeKnown<ServiceState>) -> Result<Vec<(Severity, String)>, String> {
+/// The severity, code and cause of each problem of the Gateway, or why they are unknown.
+fn problems_with(service: MaybeKnown<ServiceState>) -> Result<Vec<(Severity, String)>, String> {
     let outcome = translate(decode::applied("f", &with_class(MANIFESTS)));
     let ir_key: Arc<str> = Arc::from("shop/edge");
     let table = XdsResources::clone(&outcome.snapshots[&ir_key].table);
@@ -50,14 +50,14 @@ fn findings_with(service: MaybeKnown<ServiceState>) -> Result<Vec<(Severity, Str
     let subject = context.subject("Gateway", &ObjectKey::new("shop", "edge"));
 
     let mut found = Vec::new();
-    for finding in super::findings(&context, &ir_key, &subject, &listeners)? {
-        found.push((finding.severity, format!("{} {}", finding.code, finding.cause)));
+    for problem in super::problems(&context, &ir_key, &subject, &listeners)? {
+        found.push((problem.severity, format!("{} {}", problem.code.code(), problem.cause)));
     }
     Ok(found)
 }
 
-/// The findings for a working Service, after the value at `pointer` is replaced.
-fn findings_after(pointer: &str, value: Value) -> Vec<(Severity, String)> {
+/// The problems for a working Service, after the value at `pointer` is replaced.
+fn problems_after(pointer: &str, value: Value) -> Vec<(Severity, String)> {
     let mut objects = json!({
         "service": {
             "metadata": {"namespace": "system", "name": "edge", "annotations": {}},
@@ -78,13 +78,13 @@ fn findings_after(pointer: &str, value: Value) -> Vec<(Severity, String)> {
         events: Ok(&[]),
         now: 0,
     });
-    findings_with(MaybeKnown::Is(state)).unwrap()
+    problems_with(MaybeKnown::Is(state)).unwrap()
 }
 
 #[test]
-fn service_that_leads_to_envoy_or_to_a_sidecar_has_no_finding() {
+fn service_that_leads_to_envoy_or_to_a_sidecar_has_no_problem() {
     for target in [10080, 8080] {
-        assert_eq!(findings_after("/service/spec/ports/0/targetPort", json!(target)), []);
+        assert_eq!(problems_after("/service/spec/ports/0/targetPort", json!(target)), []);
     }
 }
 
@@ -103,7 +103,7 @@ fn service_that_misses_a_listener_is_an_error_with_its_cause() {
         ),
         ("/slice/endpoints", json!([]), "no ready endpoint"),
     ] {
-        let found = findings_after(pointer, value);
+        let found = problems_after(pointer, value);
         let [(Severity::Error, text)] = &found[..] else {
             panic!("{pointer}: {found:?}");
         };
@@ -113,20 +113,20 @@ fn service_that_misses_a_listener_is_an_error_with_its_cause() {
 
 #[test]
 fn listener_at_another_service_port_is_a_warning() {
-    let found = findings_after("/service/spec/ports/0/port", json!(8000));
+    let found = problems_after("/service/spec/ports/0/port", json!(8000));
     assert!(matches!(&found[..], [(Severity::Warning, text)] if text.contains("only at port 8000")));
 }
 
 #[test]
 fn ready_endpoint_that_is_no_proxy_is_a_warning() {
     let endpoints = json!([{"addresses": ["10.0.0.1"]}, {"addresses": ["10.0.0.9"]}]);
-    let found = findings_after("/slice/endpoints", endpoints);
+    let found = problems_after("/slice/endpoints", endpoints);
     assert!(matches!(&found[..], [(Severity::Warning, text)] if text.contains("10.0.0.9, which is no proxy")));
 }
 
 #[test]
 fn proxy_header_that_the_listener_does_not_expect_is_a_warning_and_plaintext_for_http_is_not() {
-    let annotated = |name: &str| findings_after("/service/metadata/annotations", json!({name: "*"}));
+    let annotated = |name: &str| problems_after("/service/metadata/annotations", json!({name: "*"}));
     let found = annotated("service.beta.kubernetes.io/aws-load-balancer-proxy-protocol");
     assert!(matches!(&found[..], [(Severity::Warning, text)] if text.starts_with("EGX-6114")));
     assert_eq!(annotated("service.beta.kubernetes.io/aws-load-balancer-ssl-cert"), []);
@@ -134,14 +134,14 @@ fn proxy_header_that_the_listener_does_not_expect_is_a_warning_and_plaintext_for
 
 #[test]
 fn load_balancer_without_ingress_is_a_warning_even_with_a_requested_address() {
-    let found = findings_after("/service/status/loadBalancer/ingress", json!([]));
+    let found = problems_after("/service/status/loadBalancer/ingress", json!([]));
     assert!(matches!(&found[..], [(Severity::Warning, text)] if text.starts_with("EGX-6102")));
 }
 
 #[test]
 fn absent_service_is_an_error_and_an_unread_one_is_unknown() {
-    let found = findings_with(MaybeKnown::Is(ServiceState::Absent)).unwrap();
+    let found = problems_with(MaybeKnown::Is(ServiceState::Absent)).unwrap();
     assert!(matches!(&found[..], [(Severity::Error, text)] if text.starts_with("EGX-6109")));
-    let unknown = findings_with(MaybeKnown::unknown("forbidden")).unwrap_err();
+    let unknown = problems_with(MaybeKnown::unknown("forbidden")).unwrap_err();
     assert!(unknown.ends_with("forbidden"), "{unknown}");
 }

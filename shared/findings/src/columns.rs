@@ -1,0 +1,115 @@
+//! What every entry of the catalogue has to state, so that no other file keeps a list of codes.
+
+use crate::report::Severity;
+
+/// How diagnosis treats the problems with one code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Columns {
+    /// Whose rules they follow from.
+    pub authority: Authority,
+    /// Whether they can end without a change.
+    pub course: Course,
+    /// Whether a user may want them.
+    pub intent: Intent,
+    pub(crate) bases: &'static [Basis],
+    pub(crate) effects: &'static [Effect],
+}
+
+/// Whose rules a problem follows from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Authority {
+    /// Those of Envoy or of this controller. It isn't reported for another controller.
+    Envoy,
+    /// Those of Gateway API, which hold for every controller.
+    GatewayApi,
+    /// Those of the file's format. It holds whatever else is unknown.
+    File,
+}
+
+/// Whether a problem can end without a change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Course {
+    /// `wait` fails at once.
+    Lasting,
+    /// `wait` continues: start-up, warming and the issuance of certificates take time.
+    Transient,
+}
+
+/// Whether a user may want a problem. Any warning can be acknowledged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Intent {
+    /// Hardly.
+    Mistake,
+    /// Healthy systems have the warning often enough to say how to acknowledge it.
+    OftenIntended,
+    /// It is an outcome of traffic that reaches a working configuration, so even the error can be acknowledged.
+    Outcome,
+    /// Both.
+    OftenIntendedOutcome,
+}
+
+/// What a problem rests on, besides its own field and the objects that this names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Basis {
+    /// The parents of a Route, and none of its rules.
+    Parents,
+    /// The listeners of the Gateway, or its other Routes.
+    Listeners,
+    /// What a listener allows. The problem holds only for the Route that it refuses.
+    AllowedRoutes,
+    /// The hostnames of the Route.
+    Hostnames,
+    /// The Routes of all namespaces.
+    AllRoutes,
+    /// The namespace that the referring object is in.
+    Namespace,
+    /// Nothing but its reference, so it repeats at each field with the same one.
+    Referent,
+    /// The ReferenceGrants. The problem holds whether or not the referenced object exists.
+    Grant,
+    /// The contents of a Secret or ConfigMap, which another object may name.
+    Secret,
+    /// The EnvoyProxies of a Gateway. If several are merged, the problem is on the Gateway, without a field.
+    EnvoyProxy,
+}
+
+/// What a problem says about requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// Envoy has nothing to serve the object with.
+    NothingServes,
+    /// They may not reach the backend, so a NetworkPolicy can be the cause.
+    BackendUnreached,
+    /// Those that reach the rule don't fail, whatever the controller is.
+    RuleStillServes,
+}
+
+impl Columns {
+    /// Those of a newer agent's code.
+    pub(crate) const OF_UNKNOWN_CODE: Self = Self {
+        authority: Authority::Envoy,
+        course: Course::Lasting,
+        intent: Intent::Mistake,
+        bases: &[],
+        effects: &[],
+    };
+
+    /// Whether the problems rest on `basis`.
+    pub fn rests_on(self, basis: Basis) -> bool {
+        self.bases.contains(&basis)
+    }
+
+    /// Whether the problems have `effect`.
+    pub fn means(self, effect: Effect) -> bool {
+        self.effects.contains(&effect)
+    }
+
+    /// Whether the annotation can take a problem with this `severity` out of a verdict.
+    pub(crate) const fn can_be_acknowledged(self, severity: Severity) -> bool {
+        match severity {
+            Severity::Error => matches!(self.intent, Intent::Outcome | Intent::OftenIntendedOutcome),
+            Severity::Warning => true,
+            Severity::Info => false,
+        }
+    }
+}

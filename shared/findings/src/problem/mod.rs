@@ -1,0 +1,9 @@
+//! What diagnosis works with. `gateway-shared` exports none of it, so these types can change.
+
+mod layer;
+mod lookup;
+mod value;
+
+pub use layer::{LayerResult, reported};
+pub use lookup::Lookup;
+pub use value::{Problem, Referent, state_doubt, states_doubt};

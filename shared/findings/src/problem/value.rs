@@ -1,0 +1,238 @@
+//! A problem as a value. Diagnosis compares, narrows and doubts these, and makes a [`Finding`] of each only for output.
+
+use std::fmt;
+
+use gateway_api::diagnostic::{Diagnostic, Remedy};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::Timestamp;
+
+use super::lookup::Lookup;
+use crate::catalogue::FindingType;
+use crate::columns::Columns;
+use crate::fix::Fix;
+use crate::report::{Fact, Finding, REFERS_TO, ReportedObject, Severity};
+
+/// The label of the evidence that marks a finding that rests on a partial result or an assumption.
+const UNCERTAIN: &str = "uncertain";
+
+/// One occurrence of an entry of the catalogue. Nothing is decided by its `cause`, `evidence` or `fix`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Problem {
+    /// Its entry.
+    pub code: FindingType,
+    /// The reason of the fault that translation recorded; empty if there is none.
+    pub reason: &'static str,
+    /// How bad it is.
+    pub severity: Severity,
+    /// The severity that it would have without the annotation that acknowledges it.
+    pub acknowledged: Option<Severity>,
+    /// The object to change.
+    pub object: ReportedObject,
+    /// The field of that object.
+    pub path: Option<String>,
+    /// The rules or references of the explained Route that it breaks, if its own field may be in another object.
+    pub breaks: Vec<String>,
+    /// The object that its field refers to.
+    pub refers_to: Option<Referent>,
+    /// The problem of which it is only the effect.
+    pub caused_by: Option<Box<Self>>,
+    /// What it rests on, besides what follows from its code and its field.
+    pub lookups: Vec<Lookup>,
+    /// Why it may be untrue, worded to follow "because".
+    pub doubt: Option<String>,
+    /// What is wrong, in one sentence.
+    pub cause: String,
+    /// When it began, if traffic shows that.
+    pub since: Option<Timestamp>,
+    /// The evidence for it.
+    pub evidence: Vec<Fact>,
+    /// Possible fixes, the most likely first.
+    pub fix: Vec<Fix>,
+}
+
+/// The object that a problem's field refers to. It may not exist.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Referent {
+    /// Its kind, as the reference has it.
+    pub kind: String,
+    /// Its namespace and name.
+    pub key: ObjectKey,
+    /// The port, if the problem may be about that.
+    pub port: Option<i64>,
+}
+
+impl Referent {
+    /// An object as a whole.
+    pub fn new(kind: &str, key: &ObjectKey) -> Self {
+        Self {
+            kind: kind.to_owned(),
+            key: key.clone(),
+            port: None,
+        }
+    }
+}
+
+impl fmt::Display for Referent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { kind, key, port } = self;
+        match port {
+            Some(port) => write!(f, "{kind} {key}, port {port}"),
+            None => write!(f, "{kind} {key}"),
+        }
+    }
+}
+
+#[doc(hidden)]
+impl FindingType {
+    /// A problem of this type on `object`.
+    pub fn problem(&self, object: ReportedObject, cause: impl Into<String>) -> Problem {
+        Problem {
+            code: *self,
+            reason: "",
+            severity: self.severity,
+            acknowledged: None,
+            object,
+            path: None,
+            breaks: Vec::new(),
+            refers_to: None,
+            caused_by: None,
+            lookups: Vec::new(),
+            doubt: None,
+            cause: cause.into(),
+            since: None,
+            evidence: Vec::new(),
+            fix: Vec::new(),
+        }
+    }
+}
+
+impl Problem {
+    /// The same problem, at the field `path`.
+    #[must_use]
+    pub fn at(mut self, path: impl Into<String>) -> Self {
+        self.path = Some(path.into());
+        self
+    }
+
+    /// The same problem, with one more line of evidence.
+    #[must_use]
+    pub fn fact(mut self, label: impl Into<String>, text: impl Into<String>) -> Self {
+        self.evidence.push(Fact::new(label, text));
+        self
+    }
+
+    /// The same problem, with one more fix.
+    #[must_use]
+    pub fn fix(self, way: impl Into<Fix>) -> Self {
+        self.fixes([way.into()])
+    }
+
+    /// The same problem, with more fixes.
+    #[must_use]
+    pub fn fixes(mut self, ways: impl IntoIterator<Item = Fix>) -> Self {
+        self.fix.extend(ways);
+        self
+    }
+
+    /// The same problem, about a reference to `referent`, which its evidence names.
+    #[must_use]
+    pub fn referring_to(mut self, referent: Referent) -> Self {
+        self.evidence.push(Fact::new(REFERS_TO, referent.to_string()));
+        self.refers_to = Some(referent);
+        self
+    }
+
+    /// The same problem, which also rests on `lookups`.
+    #[must_use]
+    pub fn resting_on(mut self, lookups: impl IntoIterator<Item = Lookup>) -> Self {
+        self.lookups.extend(lookups);
+        self
+    }
+
+    /// The same problem, for a `fault` that translation recorded.
+    #[must_use]
+    pub fn for_fault(mut self, fault: &Diagnostic) -> Self {
+        self.reason = fault.reason;
+        if let Some(Remedy::SwitchOn(_)) = fault.remedy.as_deref() {
+            self.lookups.push(Lookup::Configuration);
+        }
+        self
+    }
+
+    /// The columns of its entry.
+    pub const fn columns(&self) -> Columns {
+        Columns::of(self.code)
+    }
+
+    /// Whether its severity is `error`.
+    pub fn is_error(&self) -> bool {
+        self.severity == Severity::Error
+    }
+
+    /// Takes it out of the verdict, unless it keeps an object from being served.
+    pub fn acknowledge(&mut self) {
+        if self.columns().can_be_acknowledged(self.severity) {
+            self.acknowledged = Some(self.severity);
+            self.severity = Severity::Info;
+        }
+    }
+
+    /// Makes it at most a warning, which may be untrue because of `why`.
+    pub fn weaken(&mut self, why: &str) {
+        if self.doubt.is_none() && self.severity != Severity::Info {
+            self.severity = Severity::Warning;
+            self.doubt = Some(why.to_owned());
+        }
+    }
+}
+
+impl From<Problem> for Finding {
+    fn from(problem: Problem) -> Self {
+        let Problem {
+            code,
+            reason: _,
+            severity,
+            acknowledged,
+            object,
+            path,
+            breaks: _,
+            refers_to: _,
+            caused_by: _,
+            lookups: _,
+            doubt,
+            cause,
+            since,
+            evidence,
+            fix,
+        } = problem;
+        let mut finding = Self {
+            code: code.code(),
+            severity,
+            acknowledged,
+            object,
+            path,
+            cause,
+            since,
+            evidence,
+            fix,
+            docs: code.docs(),
+        };
+        if let Some(why) = doubt {
+            state_doubt(&mut finding, &why);
+        }
+        finding
+    }
+}
+
+/// Makes `finding` say that it may be untrue because of `why`.
+pub fn state_doubt(finding: &mut Finding, why: &str) {
+    finding.cause = format!("{} (uncertain, because {why})", finding.cause);
+    finding
+        .evidence
+        .push(Fact::new(UNCERTAIN, "it rests on a partial result or an assumption"));
+}
+
+/// Whether `finding` has passed through [`state_doubt`].
+pub fn states_doubt(finding: &Finding) -> bool {
+    finding.evidence.iter().any(|fact| fact.label == UNCERTAIN)
+}
