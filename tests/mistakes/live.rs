@@ -16,7 +16,7 @@ use gateway_tests::{envoy, ports};
 use tokio::net::UdpSocket;
 use tokio::runtime::Runtime;
 
-use crate::commands;
+use crate::{commands, views};
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
@@ -95,7 +95,8 @@ impl LiveCase {
 
     fn check_diagnosis(&self) -> Result<(), String> {
         if !self.case.needs_traffic() {
-            return poll("the finding", || self.case.check_report(&self.explain()?.1));
+            poll("the finding", || self.case.check_report(&self.explain()?.1))?;
+            return self.check_views();
         }
         self.wait_for_gateway("acked")?;
         if self.case.head.answer.severity != "warning" {
@@ -109,6 +110,26 @@ impl LiveCase {
             poll("denials in `stats`", || self.denials_are_counted())?;
         }
         Ok(())
+    }
+
+    /// All views agree, at the agent and in its support bundle.
+    fn check_views(&self) -> Result<(), String> {
+        // The state is unknown until the proxy has the edit.
+        let of_agent = poll("one diagnosis", || {
+            match views::agreed(&self.case, &self.agent(), "")? {
+                (_, None) => Err("no problem decides the state".to_owned()),
+                diagnosis => Ok(diagnosis),
+            }
+        })?;
+        let folder = tempfile::tempdir().expect("a folder");
+        let bundle = folder.path().join("bundle.tar.gz").display().to_string();
+        let (_, _, err) = plugin(&["bundle", "-o", &bundle, "--agent", &self.api], "");
+        match views::agreed(&self.case, &["--from", &bundle], "") {
+            Ok(of_bundle) if of_bundle == of_agent => Ok(()),
+            of_bundle => Err(format!(
+                "the agent has {of_agent:?}, and its bundle {of_bundle:?}\n{err}"
+            )),
+        }
     }
 
     /// If every request fails, the first report that counts them is an error, and no command shows the Route as serving.

@@ -5,8 +5,10 @@
 
 mod commands;
 mod exemptions;
+mod hiding;
 mod live;
 mod offline;
+mod views;
 
 use std::process::ExitCode;
 
@@ -35,6 +37,7 @@ fn is_explained_and_fixed(name: &str) -> Result<(), Failed> {
     let case = mistakes::named(name, &authority);
     println!("{}: {}", case.head.answer.code, case.head.mistake);
     offline::check(&case)?;
+    hiding::check(&case)?;
     // An agent reads its configuration once, so mistakes in that are made in files alone.
     if !case.is_in_configuration() {
         live::check(case, authority)?;

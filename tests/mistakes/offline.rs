@@ -4,7 +4,7 @@ use gateway_findings::report::Report;
 use gateway_plugin_input::exit::Exit;
 use gateway_tests::mistakes::{MistakeCase, Repair, split_configuration, worst};
 
-use crate::commands;
+use crate::{commands, views};
 
 /// The configuration of cases that have none of their own.
 const CONFIGURATION: &str = "\
@@ -44,6 +44,9 @@ pub(crate) fn check(case: &MistakeCase) -> Result<(), String> {
     if exit != ends {
         return Err(format!("offline, explain ends with {exit:?}, and expected is {ends:?}"));
     }
+    with_file_args(&case.broken, |files, stdin| {
+        views::ensure_analyzed(&views::agreed(case, files, stdin)?, files, stdin)
+    })?;
     ensure_healthy(case, &repaired(case)?).map_err(|why| format!("after the fix, {why}"))
 }
 
