@@ -21,9 +21,10 @@ use super::chart_values::changes::ChartValues;
 use super::chart_values::objects::add_approximate;
 use super::clusters::ClusterContent;
 use super::configuration::{self, FoundConfiguration};
-use super::content::{Content, MissingVariable};
+use super::content::Content;
 use super::document::{Document, walk};
-pub use super::expected::gateways::ASSUMED;
+pub use super::expected::assumptions::Assumptions;
+use super::expected::assumptions::Cause;
 use super::expected::templates::{Templates, unknown_hostnames};
 use super::expected::{self, Expected};
 use super::gitops::argo::{UNKNOWN_PARAMETER, has_unknown_parameter};
@@ -31,9 +32,6 @@ use super::variables::placeholder;
 use gateway_plugin_input::decoding::{Configuration, with_default_namespace};
 use gateway_plugin_input::exit::Failure;
 use gateway_plugin_input::input::SourceFile;
-
-/// Why the state of a Gateway's stand-in is unknown.
-pub const ASSUMED_GATEWAY: &str = "it is assumed, and isn't in the files";
 
 /// For how many documents a syntax error is reported with all its line numbers.
 const MAX_SYNTAX_ERRORS: usize = 100;
@@ -61,7 +59,9 @@ pub struct TreeCluster {
     pub chart_values: ChartValues,
     /// The findings about the tree itself.
     pub findings: Vec<Finding>,
-    /// What was assumed, one sentence each.
+    /// All that was assumed.
+    pub assumptions: Assumptions,
+    /// The assumptions that a checked object rests on, one sentence for each cause.
     pub assumed: Vec<String>,
     /// The part of `assumed` that is about variables and partial results. A running cluster doesn't replace it.
     pub assumed_variables: Vec<String>,
@@ -77,6 +77,17 @@ pub struct TreeCluster {
 fn is_opaque(document: &Document) -> bool {
     let holds_data = document.is("", "Secret") || document.is("", "ConfigMap");
     holds_data && (document.is_encrypted() || !document.unknown_fields.is_empty() || expected::is_replica(document))
+}
+
+/// Whether a field of `document` that translation reads depends on the variable `name`, which has no value.
+fn uses_variable(document: &Document, name: &str) -> bool {
+    let mut fields = document.unknown_fields.iter();
+    if fields.any(|(path, variable)| variable == name && !path.starts_with("metadata.annotations")) {
+        return true;
+    }
+    // Helm doesn't report in which fields a value ends up.
+    let spec = document.rendered.as_ref().and_then(|value| value.get("spec"));
+    document.is_generated && spec.is_some_and(|spec| spec.to_string().contains(&placeholder(name)))
 }
 
 /// Whether the findings about `document` are reported even if no Gateway, Route or policy refers to it.
@@ -360,6 +371,11 @@ impl TreeCluster {
             uncertain: Vec::new(),
         };
         cluster.add_documents(&content.documents, &mut decoding);
+        for patch in content.surroundings.iter().flat_map(|found| &found.listener_patches) {
+            decoding
+                .unchecked
+                .push((patch.clone(), "a patch that no kustomization applies".to_owned()));
+        }
         for (what, why) in decoding.unchecked {
             content.leave_unchecked(what, why);
         }
@@ -546,72 +562,83 @@ impl TreeCluster {
 
     /// Adds the findings about the tree, and what is unknown, assumed or not checked.
     fn add_notes(&mut self, content: &Content, templates: Templates) {
-        self.sources.unknowns = std::mem::take(&mut self.expected.unknowns);
-        for (name, variable) in &content.variables {
-            self.add_missing_variable(name, variable);
-        }
-        self.sources.unknowns.approximate = self.chart_values.routes.clone();
-        self.assumed.extend(self.chart_values.assumption());
-        self.add_templates(templates);
+        self.assumptions = std::mem::take(&mut self.expected.assumed);
+        self.add_assumptions(content, &templates);
+        self.assumed = self.assumptions.relevant(&[]);
+        self.assumed_variables = self.assumptions.about_rendering().relevant(&[]);
+
+        let mut unknowns = std::mem::take(&mut self.expected.unknowns);
+        unknowns.approximate = self.chart_values.routes.clone();
+        unknowns
+            .placeholders
+            .extend(content.variables.keys().map(|name| placeholder(name)));
+        unknowns.placeholders.extend(templates.placeholders);
         if has_unknown_parameter(content) {
-            self.sources.unknowns.placeholders.insert(UNKNOWN_PARAMETER.to_owned());
-            self.assumed.push(format!(
-                "a parameter whose value only Argo CD knows is `{UNKNOWN_PARAMETER}`"
-            ));
+            unknowns.placeholders.insert(UNKNOWN_PARAMETER.to_owned());
         }
+        self.sources.unknowns = unknowns;
         self.mark_fields_with_placeholders();
-        for (why, sources) in by_reason(&content.partial) {
-            let sentence = format!("the objects of {sources} as they were rendered; they may differ, because {why}");
-            self.assumed_variables.push(sentence);
-        }
-        self.add_assumed_namespaces();
 
         self.findings.extend_from_slice(&content.findings);
         self.findings.extend_from_slice(&self.expected.findings);
-
-        self.assumed.extend_from_slice(&self.assumed_variables);
-        self.assumed.append(&mut self.expected.assumed);
-
         self.not_checked.extend(expected::releases::not_checked(content));
         self.not_checked.extend(not_checked_sentences(&content.not_checked));
     }
 
-    /// Notes the placeholder of the variable `name`, as assumed unless the variable is reported.
-    fn add_missing_variable(&mut self, name: &str, variable: &MissingVariable) {
-        let placeholder = placeholder(name);
-        if !variable.is_reported {
-            self.assumed_variables.push(format!(
-                "the variable {name} is `{placeholder}`, since its value can't be read; set it with --var"
-            ));
-        }
-        self.sources.unknowns.placeholders.insert(placeholder);
-    }
-
-    fn add_templates(&mut self, templates: Templates) {
-        let Templates {
-            expressions,
-            placeholders,
-        } = templates;
-        if !expressions.is_empty() {
-            let expressions = list(expressions.iter().map(|expression| format!("`{expression}`")), "and");
-            self.assumed_variables
-                .push(format!("a placeholder for {expressions}, since a tool fills that in"));
-        }
-        self.sources.unknowns.placeholders.extend(placeholders);
-    }
-
-    /// Says which namespaces the plugin chose for Gateways, Routes and policies.
-    fn add_assumed_namespaces(&mut self) {
-        let mut guesses = BTreeSet::new();
-        for ((kind, key), document) in &self.documents {
+    /// Adds the assumptions of rendering, each with whether a Gateway, Route or policy rests on it.
+    fn add_assumptions(&mut self, content: &Content, templates: &Templates) {
+        let assumptions = &mut self.assumptions;
+        let referenced = &self.expected.referenced;
+        let mut routing_objects: BTreeSet<(&str, &str)> = referenced
+            .iter()
+            .map(|(kind, key)| (kind.as_str(), &*key.name))
+            .collect();
+        let mut routing_documents = Vec::new();
+        for (id, document) in &self.documents {
+            let (kind, key) = id;
+            if document.is_of_gateway() || referenced.contains(id) {
+                routing_objects.insert((kind, &key.name));
+                routing_documents.push(document);
+            }
             if document.has_assumed_namespace && document.is_of_gateway() {
-                guesses.insert((key.namespace.to_string(), format!("{kind} {}", key.name)));
+                assumptions.add(
+                    Cause::Namespace(key.namespace.to_string()),
+                    format!("{kind} {}", key.name),
+                    true,
+                );
             }
         }
-        for (namespace, objects) in by_reason(&guesses) {
-            self.assumed.push(format!(
-                "namespace {namespace} for {objects}, since the files don't set one"
-            ));
+
+        for sentence in self.assumed.drain(..) {
+            assumptions.add(Cause::General(sentence), String::new(), true);
+        }
+        if has_unknown_parameter(content) {
+            let sentence = format!("a parameter whose value only Argo CD knows is `{UNKNOWN_PARAMETER}`");
+            assumptions.add(Cause::General(sentence), String::new(), true);
+        }
+        for (kind, key) in self.chart_values.routes.keys() {
+            assumptions.add(
+                Cause::Approximate(self.chart_values.step_to_render()),
+                format!("{kind} {key}"),
+                true,
+            );
+        }
+        for (name, variable) in &content.variables {
+            if !variable.is_reported {
+                let is_used = routing_documents.iter().any(|document| uses_variable(document, name));
+                assumptions.add(Cause::Variable, name.clone(), is_used);
+            }
+        }
+        for expression in &templates.expressions {
+            assumptions.add(Cause::Template, format!("`{expression}`"), true);
+        }
+        for (why, source) in &content.partial {
+            let mut objects = content.partial_objects.get(source).into_iter().flatten();
+            let is_used = objects.any(|(kind, name)| {
+                kind.names().group.starts_with("gateway.")
+                    || routing_objects.contains(&(kind.names().kind, name.as_str()))
+            });
+            assumptions.add(Cause::Partial(why.clone()), source.clone(), is_used);
         }
     }
 
@@ -673,13 +700,6 @@ impl TreeCluster {
                 });
             }
         }
-    }
-
-    /// Whether `object` only stands in for a Gateway that isn't in the files.
-    pub fn is_assumed_gateway(&self, object: &ReportedObject) -> bool {
-        let is_object =
-            |stand_in: &AnyObject| stand_in.row() == ObjectKind::Gateway && stand_in.key() == object.object_key();
-        object.kind == "Gateway" && self.expected.stand_ins.iter().any(is_object)
     }
 
     /// Points `finding` at the line of its field.

@@ -212,7 +212,7 @@ fn summary_says_so_if_a_route_was_checked_without_its_gateway() {
         .analyze()
         .is(
             Exit::Success,
-            &["Route checked, 1 without a Gateway; to check more, add"],
+            &["Route checked, 1 without a Gateway (attachment not checked); to check more, add"],
         );
 }
 

@@ -1,12 +1,14 @@
 //! Repositories as people have them, read with the real kustomize, Helm and Git.
 
 mod argo;
+mod assumed_gateway;
 mod budget;
 mod chart_values;
 mod charts;
 mod clusters;
 mod containment;
 mod convert;
+mod excuses;
 mod expected;
 mod files;
 mod fixes;

@@ -5,7 +5,13 @@ use gateway_plugin_input::exit::Exit;
 use super::charts::{release, write_chart};
 use super::{CLASS, GATEWAY, ROUTE, Repository, SERVICE, joined, without_namespace, wrong_port};
 
-const INSTALLER: (&str, &str) = ("install.sh", "helm upgrade --install cart vendor/cart -n shop\n");
+const INSTALLER: (&str, &str) = (
+    "install.sh",
+    "helm upgrade --install cart vendor/cart -n shop
+helm upgrade --install internal vendor/gateway -n infra
+kubectl create secret tls edge-tls -n infra
+",
+);
 
 fn policy(kind: &str, namespace: &str, spec: &str) -> String {
     format!(
@@ -113,17 +119,17 @@ fn gateway_that_a_script_may_install_is_a_warning_unless_its_name_is_a_slip() {
 }
 
 #[test]
-fn services_of_a_namespace_without_any_are_assumed_unless_its_pods_are_in_the_files() {
+fn service_of_a_namespace_without_any_is_a_warning_unless_its_pods_are_in_the_files() {
     let repository = Repository::with_gateway(&[("route.yaml", ROUTE)]);
-    repository.analyze().is_clean(&["assumed: Service shop/cart"]);
+    repository.analyze().is(Exit::Success, &["warning EGX-2201"]);
     repository
         .run("trace http://shop.example.com/ -f TREE")
-        .is(Exit::Success, &[]);
+        .is(Exit::Undetermined, &["no Service in namespace shop"]);
     repository.write(
         "pods.yaml",
         "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: cart, namespace: shop}\n",
     );
-    repository.analyze().is(Exit::Success, &["warning EGX-2201"]);
+    repository.analyze().is(Exit::Problem, &["error EGX-2201"]);
 }
 
 #[test]
@@ -133,6 +139,9 @@ fn misspelled_service_is_an_error_unless_something_unread_may_create_it() {
         .analyze()
         .is(Exit::Problem, &["error EGX-2201"]);
     Repository::with_gateway(&[("shop.yaml", &all), INSTALLER])
+        .analyze()
+        .is(Exit::Problem, &["error EGX-2201"]);
+    Repository::with_gateway(&[("shop.yaml", &all), ("install.sh", "kubectl expose deployment carts\n")])
         .analyze()
         .is(Exit::Success, &["warning EGX-2201", "did you mean"]);
 }

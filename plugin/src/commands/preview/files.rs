@@ -1,11 +1,12 @@
 //! Previews a tree without a cluster: on its own, or against another revision of it.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use gateway_api::any_object::AnyObject;
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::columns::{Authority, Columns};
+use gateway_findings::report::{Finding, ReportedObject, Severity};
 use gateway_offline::revisions::{Revision, compare_with_flags};
 use gateway_plugin_input::exit::{Exit, Failure};
 use gateway_plugin_input::flags::FileFlags;
@@ -14,9 +15,11 @@ use gateway_preview::report::{CheckedCluster, Coverage, FindingState, Preview, P
 use gateway_preview::same_mistake;
 use gateway_reports::facts::sources::{Sources, file_findings};
 use gateway_resources::decode::ManifestFinding;
+use gateway_resources::reference_finder::Reference;
 use gateway_tree::Tree;
 use gateway_tree::chart_values::changes::changed_releases;
-use gateway_tree::cluster::TreeCluster;
+use gateway_tree::cluster::{Assumptions, TreeCluster};
+use gateway_tree::document::Document;
 use gateway_tree::ledger::comparison::{ComparedWith, uncompared};
 use gateway_tree::revision::Checkout;
 
@@ -56,8 +59,14 @@ fn is_same_place(first: &ManifestFinding, second: &ManifestFinding) -> bool {
     first.line == second.line && first.path == second.path && first.file == second.file
 }
 
-/// Adds to `preview` the locations of the objects of `cluster`, the `findings` about its files, and what wasn't checked.
+/// Adds to the `preview` from a running cluster what only the files of `cluster` show.
 pub(super) fn complete(preview: &mut Preview, cluster: &TreeCluster, findings: Vec<Finding>) {
+    add_files(preview, cluster, findings);
+    preview.assumed.extend(cluster.assumed.iter().cloned());
+}
+
+/// Adds to `preview` the locations of the objects of `cluster`, the `findings` about its files, and what wasn't checked.
+fn add_files(preview: &mut Preview, cluster: &TreeCluster, findings: Vec<Finding>) {
     add_locations(preview, cluster);
     preview.add(findings);
 
@@ -68,7 +77,6 @@ pub(super) fn complete(preview: &mut Preview, cluster: &TreeCluster, findings: V
     }
     preview.findings = same_mistake::join(std::mem::take(&mut preview.findings));
 
-    preview.assumed.extend(cluster.assumed.iter().cloned());
     preview.not_checked.extend(cluster.not_checked.iter().cloned());
 }
 
@@ -194,13 +202,41 @@ fn read_git_revision(revision: &str, input: &TreeInput<'_>, reader: &mut Reader<
         kustomize: kustomize.as_ref().and_then(|path| checkout.place_of(path)),
         ..input.files.clone()
     };
-    let tree = input
+    let mut tree = input
         .read_from(&files, Some(&checkout), reader)
         .map_err(|failure| checkout.failure_to_read(revision, &failure))?;
+    for path in filename.iter().chain(kustomize) {
+        if let Some(copy) = checkout.place_of(path) {
+            rename_directory(&mut tree, &copy, path);
+        }
+    }
+    rename_directory(&mut tree, &checkout.root(), &checkout.repository);
     Ok(EarlierTree {
         tree,
         origin: ComparedWith::Revision(checkout.gaps),
     })
+}
+
+/// Makes the messages of `tree` name the files of a temporary `copy` by their `original` paths.
+fn rename_directory(tree: &mut Tree, copy: &Path, original: &Path) {
+    let [copy, original] = [copy, original].map(|path| path.components().as_path().display().to_string());
+    for TreeCluster { findings, sources, .. } in &mut tree.clusters {
+        let causes = findings.iter_mut().map(|finding| &mut finding.cause);
+        let remarks = sources
+            .faults
+            .iter_mut()
+            .chain(&mut sources.warnings)
+            .map(|remark| &mut remark.message);
+        let doubts = sources
+            .unknowns
+            .doubts
+            .values_mut()
+            .flatten()
+            .map(|doubt| &mut doubt.why);
+        for text in causes.chain(remarks).chain(doubts) {
+            *text = text.replace(&copy, &original);
+        }
+    }
 }
 
 /// The preview of all clusters of `tree`, compared with those of `earlier`.
@@ -209,8 +245,12 @@ pub(super) fn preview(tree: &Tree, earlier: Option<&EarlierTree>, files: &FileFl
     let old_clusters = earlier
         .map(|earlier| earlier.tree.clusters.as_slice())
         .unwrap_or_default();
+    let assumptions: Vec<&Assumptions> = tree.clusters.iter().map(|cluster| &cluster.assumptions).collect();
     let preview_of = |name: &str, old: Option<&TreeCluster>, new: Option<&TreeCluster>| {
         let mut preview = preview_cluster(name, old, new, now);
+        if let Some(cluster) = new {
+            preview.assumed.extend(cluster.assumptions.relevant(&assumptions));
+        }
         if earlier.is_some() && !files.as_stored {
             relevance::drop_unrelated_changes(&mut preview, old, new);
             let [old, new] = [old, new].map(|cluster| cluster.map(|cluster| &cluster.chart_values));
@@ -283,40 +323,72 @@ fn preview_cluster(
     let flags = |cluster: &TreeCluster| cluster.configuration.runtime_flags();
     let mut preview = compare_with_flags(name, (&before, old.map(flags)), (&after, new.map(flags)), now);
     if let Some(cluster) = new {
-        complete(&mut preview, cluster, new_findings);
+        add_files(&mut preview, cluster, new_findings);
     }
 
-    let old_findings: BTreeSet<FindingIdentity> = old_findings.iter().map(FindingIdentity::new).collect();
-    for entry in &mut preview.findings {
-        if old_findings.contains(&FindingIdentity::new(&entry.finding)) {
-            entry.state = FindingState::Unchanged;
-        }
+    if let (Some(old), Some(new)) = (old, new) {
+        mark_unchanged(&mut preview, &old_findings, old, new);
     }
     preview
 }
 
-/// The parts of a finding that are the same in two revisions. Their files are in different directories.
+/// Marks one finding of `preview` as unchanged for each of `old_findings`, unless it has become more severe.
+fn mark_unchanged(preview: &mut Preview, old_findings: &[Finding], old: &TreeCluster, new: &TreeCluster) {
+    let mut unpaired: BTreeMap<FindingIdentity, Vec<Severity>> = BTreeMap::new();
+    for finding in old_findings {
+        unpaired
+            .entry(FindingIdentity::new(finding, old))
+            .or_default()
+            .push(finding.severity);
+    }
+    for PreviewFinding { state, finding, .. } in &mut preview.findings {
+        if *state == FindingState::New
+            && let Some(severities) = unpaired.get_mut(&FindingIdentity::new(finding, new))
+            && let Some(index) = severities.iter().position(|severity| *severity <= finding.severity)
+        {
+            severities.swap_remove(index);
+            *state = FindingState::Unchanged;
+        }
+    }
+}
+
+/// What makes a finding about the files the same one in two revisions. Positions in lists don't count.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct FindingIdentity {
     code: String,
-    /// The key of its object; `None` if it is about a whole file.
-    object: Option<String>,
-    path: Option<String>,
-    cause: String,
+    /// The kind and key of its object; `None` if it is about a whole file, which may have moved.
+    object: Option<(String, ObjectKey)>,
+    /// Its field path without indexes.
+    field: String,
+    detail: Detail,
+}
+
+/// What distinguishes two findings about one field.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Detail {
+    /// The object and the port that the field refers to.
+    Reference(ObjectKey, Option<i64>),
+    /// The error of a parser or a deployment tool, which exists only as text.
+    Message(String),
+    None,
 }
 
 impl FindingIdentity {
-    fn new(finding: &Finding) -> Self {
-        let is_about_file = finding.object.kind == "File";
+    fn new(finding: &Finding, cluster: &TreeCluster) -> Self {
+        let Finding { object, code, .. } = finding;
+        let path = finding.path.as_deref().unwrap_or_default();
+        let is_of_gateway_api = Columns::of_code(code).authority == Authority::GatewayApi;
+        let manifest = cluster.document_of(object).map(Document::read_value);
+        let detail = match manifest.as_ref().map(|manifest| Reference::around(manifest, path)) {
+            Some(Some(reference)) => Detail::Reference(reference.key(&object.namespace), reference.port()),
+            Some(None) if is_of_gateway_api => Detail::None,
+            _ => Detail::Message(finding.cause.clone()),
+        };
         Self {
-            code: finding.code.clone(),
-            object: if is_about_file {
-                None
-            } else {
-                Some(finding.object.key())
-            },
-            path: finding.path.clone(),
-            cause: finding.cause.clone(),
+            code: code.clone(),
+            object: (object.kind != "File").then(|| (object.kind.clone(), object.object_key())),
+            field: path.split(['[', ']']).step_by(2).collect(),
+            detail,
         }
     }
 }

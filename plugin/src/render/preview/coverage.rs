@@ -56,7 +56,9 @@ pub fn routes_checked(coverage: &Coverage) -> String {
         line.push_str(&format!(", {approximate_routes} of them approximately"));
     }
     if *routes_without_gateway > 0 {
-        line.push_str(&format!(", {routes_without_gateway} without a Gateway"));
+        line.push_str(&format!(
+            ", {routes_without_gateway} without a Gateway (attachment not checked)"
+        ));
     }
     if let Some(step) = next_step {
         line.push_str(&format!("; to check more, {step}"));

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_documents::pointer::string_at;
 use gateway_findings::catalogue::FIELD_NOT_READ;
-use gateway_findings::words::list;
 use gateway_reports::facts::sources::ApproximateRoute;
 use gateway_resources::decode::{self, ManifestFinding};
 use serde_json::{Value, json};
@@ -364,15 +363,8 @@ impl Approximation<'_> {
 }
 
 impl ChartValues {
-    /// The sentence on the approximate Routes; `None` if there are none.
-    pub(crate) fn assumption(&self) -> Option<String> {
-        let names = list(self.routes.keys().map(|(kind, key)| format!("{kind} {key}")), "and");
-        let step = self.step_to_render();
-        (!self.routes.is_empty()).then(|| format!("{names}: approximate, from the values of a chart; {step}"))
-    }
-
     /// What the user can do to have the real objects checked.
-    const fn step_to_render(&self) -> &'static str {
+    pub(crate) const fn step_to_render(&self) -> &'static str {
         if self.lacks_chart {
             "to render the chart, pass --download or --chart-dir DIR"
         } else {

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use gateway_documents::pointer::string_at;
+use gateway_resources::reference_finder::{Recognition, Reference};
 use serde_json::Value;
 
-use crate::document::{Document, field_name, first_non_empty, walk};
+use crate::document::Document;
 
 /// The kind and the name of an object. Its namespace may still be unknown.
 pub(crate) type KindAndName = (String, String);
@@ -18,19 +18,11 @@ pub fn kind_and_name(document: &Document) -> KindAndName {
 /// The objects that a Gateway, Route or policy, or the values of a release, refer to.
 pub fn references(value: &Value) -> BTreeSet<KindAndName> {
     let mut found = BTreeSet::new();
-    walk(value, "", &mut |path, value| {
-        let field = field_name(path);
-        let name = string_at(value, "/name");
-        if name.is_empty() || !(field.ends_with("Ref") || field.ends_with("Refs")) {
-            return;
+    for reference in Reference::all_in(value, "", Recognition::ByField) {
+        // A class comes with its controller, and doesn't show which files belong together.
+        if !reference.value.is_string() {
+            found.insert((reference.kind.to_owned(), reference.name.to_owned()));
         }
-        let default_kind = match field {
-            "parentRef" | "parentRefs" => "Gateway",
-            "backendRef" | "backendRefs" => "Service",
-            _ => "Secret",
-        };
-        let kind = first_non_empty([string_at(value, "/kind"), default_kind]);
-        found.insert((kind.to_owned(), name.to_owned()));
-    });
+    }
     found
 }

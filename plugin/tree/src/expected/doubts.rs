@@ -8,30 +8,16 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_documents::pointer::{items_at, string_at, strings_at};
 use gateway_evidence::live::KindAndKey;
-use gateway_findings::catalogue::{
-    CERTIFICATE_NOT_PERMITTED, FindingType, KIND_NOT_ALLOWED, NAMESPACE_NOT_ALLOWED, NO_COMMON_HOSTNAME,
-    PATCH_NOT_APPLIED, POLICY_UNFIT, REFERENCE_NOT_PERMITTED, SHADOWED,
-};
+use gateway_findings::catalogue::{NAMESPACE_NOT_ALLOWED, PATCH_NOT_APPLIED, POLICY_UNFIT, SHADOWED};
+use gateway_findings::columns::Basis;
 use gateway_reports::facts::sources::Unknowns;
 use serde_json::Value;
 
-use super::absent::{is_in, unread_anywhere, why_it_may_differ};
+use super::absent::{is_in, why_it_may_differ};
 use super::references::Reference;
+use super::unread::Unread;
 use crate::content::Content;
 use crate::document::{Document, field_name, field_or_null, walk};
-
-/// The findings that a ReferenceGrant is missing.
-pub(super) const OF_GRANTS: &[FindingType] = &[REFERENCE_NOT_PERMITTED, CERTIFICATE_NOT_PERMITTED];
-
-/// The findings that depend on the namespace of their object.
-const OF_NAMESPACES: &[FindingType] = &[
-    NAMESPACE_NOT_ALLOWED,
-    REFERENCE_NOT_PERMITTED,
-    CERTIFICATE_NOT_PERMITTED,
-];
-
-/// The findings that depend on the listeners of a parent, and aren't about the parentRef itself.
-const OF_LISTENERS: &[FindingType] = &[NO_COMMON_HOSTNAME, NAMESPACE_NOT_ALLOWED, KIND_NOT_ALLOWED];
 
 /// The label that Kubernetes gives every namespace.
 pub(super) const NAME_LABEL: &str = "kubernetes.io/metadata.name";
@@ -39,6 +25,7 @@ pub(super) const NAME_LABEL: &str = "kubernetes.io/metadata.name";
 /// The objects of one cluster, and what is unknown about them.
 pub(super) struct Doubts<'c> {
     pub(super) content: &'c Content,
+    pub(super) unread: &'c [Unread<'c>],
     /// The document of each object in the files.
     pub(super) documents: &'c BTreeMap<KindAndKey, Document>,
     pub(super) unknowns: &'c mut Unknowns,
@@ -120,7 +107,9 @@ impl Doubts<'_> {
             if let Some(why) = why_referent_is_uncertain(referent) {
                 self.unknowns.add_doubt(&reference.from, &reference.path, &[], &why);
                 if is_parent(reference) {
-                    self.unknowns.add_doubt(&reference.from, "", OF_LISTENERS, &why);
+                    for basis in [Basis::Hostnames, Basis::AllowedRoutes] {
+                        self.unknowns.add_doubt(&reference.from, "", basis.entries(), &why);
+                    }
                 }
             }
             if is_parent(reference)
@@ -181,7 +170,7 @@ impl Doubts<'_> {
         } else if document.has_uncertain_namespace() {
             let (kind, key) = id;
             let why = format!("the namespace of {kind} {} is assumed", key.name);
-            self.unknowns.add_doubt(id, "", OF_NAMESPACES, &why);
+            self.unknowns.add_doubt(id, "", Basis::Namespace.entries(), &why);
         }
     }
 
@@ -253,14 +242,16 @@ impl Doubts<'_> {
         if key.namespace.is_empty() || key.namespace == referrer.namespace || is_parent(reference) {
             return;
         }
-        let mut why = self.possible_grant(&key.namespace);
-        // What creates an object that the files lack may create its grant too.
-        let referent = (kind.names().kind.to_owned(), key.clone());
-        if why.is_none() && !self.documents.contains_key(&referent) {
-            why = unread_anywhere(self.content);
-        }
-        if let Some(why) = why {
-            self.unknowns.add_doubt(from, path, OF_GRANTS, &why);
+        let is_in_files = self
+            .documents
+            .contains_key(&(kind.names().kind.to_owned(), key.clone()));
+        let of_unread = || {
+            self.unread
+                .iter()
+                .find_map(|source| source.doubt_about_grant(key, is_in_files))
+        };
+        if let Some(why) = self.possible_grant(&key.namespace).or_else(of_unread) {
+            self.unknowns.add_doubt(from, path, Basis::Grant.entries(), &why);
             // A policy has one code for all its faults, and this field shows that the grant is missing.
             self.unknowns
                 .add_doubt(from, &format!("{path}.namespace"), &[POLICY_UNFIT], &why);
@@ -283,12 +274,7 @@ impl Doubts<'_> {
             }
         }
 
-        let mut releases = content
-            .releases
-            .iter()
-            .filter(|release| release.is_unrendered_in(namespace));
-        let release = releases.find(|release| release.values.to_string().to_lowercase().contains("referencegrant"))?;
-        Some(format!("the chart of release {} wasn't rendered", release.name))
+        None
     }
 
     /// The labels of the namespace of `child`, a Route or ListenerSet, are known only if the files define them.

@@ -1,17 +1,19 @@
 //! The objects that aren't in the files, but that something in them will create.
 //!
 //! A Secret, ConfigMap, Service, Gateway or GatewayClass gets a stand-in, so that what uses it is still checked. For other
-//! kinds, the reference is marked as unknown. A finding about an object that may exist is a warning (`absent`, `doubts`).
+//! kinds, the reference is marked as unknown. A finding about an object that may exist is a warning (`unread`, `doubts`).
 
 mod absent;
+pub(crate) mod assumptions;
 mod classes;
 mod doubts;
-pub(crate) mod gateways;
+
 mod references;
 pub(crate) mod releases;
 mod secrets;
 pub(crate) mod surroundings;
 pub(crate) mod templates;
+mod unread;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,28 +26,31 @@ use gateway_evidence::assumed::placeholder_endpoint_slice;
 use gateway_evidence::live::KindAndKey;
 use gateway_findings::catalogue::{
     BACKEND_INVALID, BACKEND_NOT_IN_FILES, FILTER_NOT_RESOLVED, LISTENER_CONFLICT, NO_SUCH_BACKEND,
-    NO_SUCH_CERTIFICATE, RULE_NOT_USED,
+    NO_SUCH_CERTIFICATE, NO_SUCH_SECTION, RULE_NOT_USED,
 };
+use gateway_findings::columns::Basis;
 use gateway_findings::report::{Finding, ReportedObject};
 use gateway_findings::words::list;
+use gateway_offline::cluster::stand_in_gateway::{self, ListenerStyle, Referrer};
 use gateway_offline::other_controllers::UNKNOWN_CONTROLLER;
 use gateway_reports::facts::sources::{Unknowns, weaken};
 use gateway_resources::decode::{self, DecodedObject, ManifestFinding};
 use serde_json::{Value, json};
 
-use self::doubts::{Doubts, NAME_LABEL, OF_GRANTS, is_parent, is_route, labels_from_argo};
+use self::assumptions::{Assumptions, Cause};
+use self::doubts::{Doubts, NAME_LABEL, is_parent, is_route, labels_from_argo};
 use self::references::{Reference, references_in};
-use self::releases::{is_misspelling, is_named_after};
+use self::releases::is_misspelling;
 pub(crate) use self::secrets::is_replica;
+use self::unread::{Fit, Missing, Suspicion, Unread};
 use super::content::{Content, Release, merge_values};
 use super::document::{Document, field_or_null, walk};
 
+/// The name of the stand-ins for the GatewayClass of an assumed Gateway, and for the Secret of its listeners.
+const ASSUMED: &str = "assumed";
+
 /// If this many objects name the same missing Service, the name is no typo.
 const REFERRERS_THAT_RULE_OUT_A_TYPO: usize = 3;
-
-/// Two reasons for which objects of several kinds are expected.
-const IN_UNCHECKED_FILES: &str = "in files that weren't checked";
-const FROM_UNRENDERED_CHART: &str = "created by a chart in that namespace that wasn't rendered";
 
 /// What is expected to exist in one cluster, besides the objects in its files.
 #[derive(Clone, Default)]
@@ -63,7 +68,7 @@ pub struct Expected {
     pub referenced: BTreeSet<KindAndKey>,
     /// The findings that only hold if there is no running cluster to ask.
     pub findings: Vec<Finding>,
-    pub(crate) assumed: Vec<String>,
+    pub(crate) assumed: Assumptions,
 }
 
 impl Expected {
@@ -108,8 +113,7 @@ struct Search<'c> {
     with_present_parent: BTreeSet<KindAndKey>,
     config: &'c Config,
     expected: Expected,
-    /// The names of the expected objects, by kind and reason.
-    reasons: BTreeMap<(&'static str, String), Vec<String>>,
+    unread: &'c [Unread<'c>],
 }
 
 /// Finds the expected objects for the references of `objects`, and gives their Namespaces the name label.
@@ -133,8 +137,10 @@ pub(crate) fn find(
         references.extend(references_in(object));
     }
 
+    let unread = unread::list(content, &config.controller_namespace);
     let mut doubts = Doubts {
         content,
+        unread: &unread,
         documents,
         unknowns: &mut expected.unknowns,
     };
@@ -154,9 +160,10 @@ pub(crate) fn find(
         present,
         config,
         expected,
-        reasons: BTreeMap::new(),
+        unread: &unread,
     };
     search.follow_references(&references, faults);
+    search.doubt_patched_listeners(&references);
     search.add_mirrored_endpoints();
     search.check_ports_without_parent(&references);
     search.finish()
@@ -216,28 +223,6 @@ fn labelled_namespace(mut manifest: Value, name: &str) -> Option<AnyObject> {
     decode::object(ObjectKind::Namespace, &manifest).ok()
 }
 
-/// Whether `document` is encrypted whole, and its file is named after the object `name`. SOPS can encrypt even the kind
-/// and the name.
-fn is_encrypted_object(document: &Document, name: &str) -> bool {
-    let path = document.file.name.as_str();
-    let file_name = path.rsplit_once('/').map_or(path, |(_, file_name)| file_name);
-    let stem = file_name.split_once('.').map_or(file_name, |(stem, _)| stem);
-    document.kind.starts_with("ENC[") && is_named_after(stem, name)
-}
-
-/// Whether `document` is a custom resource whose operator may create Services.
-fn may_create_services(document: &Document) -> bool {
-    let group = document.group();
-    let is_custom = group.contains('.') && !group.contains("k8s.io") && !document.is_of_gateway();
-    let creates_none = group.ends_with("fluxcd.io")
-        || document.kind.contains("Secret")
-        || matches!(
-            document.kind.as_str(),
-            "Certificate" | "Application" | "ServiceMonitor" | "PodMonitor"
-        );
-    is_custom && !creates_none
-}
-
 /// The ports of a Service that has each port that `references` name.
 fn service_ports(references: &[&Reference]) -> Vec<Value> {
     let mut named = BTreeSet::new();
@@ -260,8 +245,12 @@ fn service_ports(references: &[&Reference]) -> Vec<Value> {
 /// The object that has `reference`.
 fn referrer(reference: &Reference) -> ReportedObject {
     let (kind, key) = &reference.from;
+    reported(kind, key)
+}
+
+fn reported(kind: &str, key: &ObjectKey) -> ReportedObject {
     ReportedObject {
-        kind: kind.clone(),
+        kind: kind.to_owned(),
         namespace: key.namespace.to_string(),
         name: key.name.to_string(),
         generation: None,
@@ -278,7 +267,7 @@ fn class_manifest(controller_name: &str) -> Value {
     json!({"spec": {"controllerName": controller_name}})
 }
 
-impl<'c> Search<'c> {
+impl Search<'_> {
     /// Decides about each object that `references` name and the files lack.
     fn follow_references(&mut self, references: &[Reference], faults: &[ManifestFinding]) {
         let mut missing: BTreeMap<(ObjectKind, &ObjectKey), Vec<&Reference>> = BTreeMap::new();
@@ -401,21 +390,34 @@ impl<'c> Search<'c> {
             expected.unknowns.routes = Some("some Routes weren't checked".to_owned());
         }
 
-        for ((kind, why), names) in self.reasons {
-            expected.assumed.push(format!("{kind} {}: {why}", list(names, "and")));
-        }
         expected
     }
 
     /// Records the missing object `key` if it is expected. Otherwise translation reports the `references` to it.
     fn add_missing_object(&mut self, kind: ObjectKind, key: &ObjectKey, references: &[&Reference]) {
         let holds_data = matches!(kind, ObjectKind::Secret | ObjectKind::ConfigMap);
+        let missing = Missing {
+            kind,
+            key,
+            suspicion: self.suspicion(kind, key),
+            is_out_of_scope: self.is_out_of_scope(kind, key, references),
+        };
+        let excuse = unread::excuse(self.unread, &missing, self.content);
+        let origin = match (kind, excuse) {
+            (_, Some((Fit::Expected, source))) => Some(source.origin(kind)),
+            (ObjectKind::Service, Some((Fit::Nearby, Unread::Chart(_)))) => Some(self.leave_to_charts(key, references)),
+            (ObjectKind::Gateway, Some(_)) if missing.is_out_of_scope => {
+                self.note_guess(kind, key, references);
+                Some("created elsewhere with listeners that admit the Routes, since the files have no Gateway")
+            }
+            _ => None,
+        };
         let expectation = match kind {
-            _ if holds_data => self.expect_secret(kind, key, references),
-            ObjectKind::Service => self.expect_service(key, references),
-            ObjectKind::Gateway => self.expect_gateway(key, references),
+            _ if holds_data => self.expect_secret(kind, key, references, origin),
+            ObjectKind::Service => origin.map(|why| self.expect_service(references, why)),
+            ObjectKind::Gateway => origin.map(|why| self.expect_gateway(key, references, why)),
             ObjectKind::GatewayClass => self.expect_class(&key.name),
-            _ => self.expect_other(kind, key),
+            _ => origin.map(Expectation::without_stand_in),
         };
         for reference in references {
             if self.has_unknown_name(reference) {
@@ -423,11 +425,12 @@ impl<'c> Search<'c> {
                 let why = "the reference has a variable without a value";
                 self.expected
                     .unknowns
-                    .add_doubt(&reference.from, &reference.path, OF_GRANTS, why);
+                    .add_doubt(&reference.from, &reference.path, Basis::Grant.entries(), why);
             }
         }
         let Some(Expectation { why, stand_in }) = expectation else {
-            self.doubt_absence(kind, key, references);
+            let doubt = excuse.map(|(_, source)| source.doubt(&missing));
+            self.doubt_absence(&missing, doubt.as_deref(), references);
             return;
         };
 
@@ -441,8 +444,104 @@ impl<'c> Search<'c> {
         if let Some(manifest) = stand_in {
             self.add_stand_in(kind, key, manifest);
         }
-        let names = self.reasons.entry((kind.names().kind, why)).or_default();
-        names.push(key.to_string());
+        self.expected
+            .assumed
+            .add(Cause::Expected(kind, why), key.to_string(), true);
+    }
+
+    /// What the files show against the existence of the object `key`.
+    fn suspicion(&self, kind: ObjectKind, key: &ObjectKey) -> Suspicion {
+        let content = self.content;
+        let has_namesake = self.present_keys(kind).any(|other| other.name == key.name);
+        if absent::is_deleted(content, kind, key) {
+            Suspicion::Deleted
+        } else if absent::is_forgotten(content, kind, key) {
+            Suspicion::Forgotten
+        } else if self.has_near_name(kind, key) {
+            Suspicion::Misspelled
+        } else if has_namesake && kind.names().group.starts_with("gateway.") {
+            Suspicion::Misplaced
+        } else if has_namesake
+            || absent::has_broken(content, kind)
+            || (kind == ObjectKind::Service
+                && (absent::has_workload(content, key) || absent::has_release_elsewhere(content, key)))
+        {
+            Suspicion::BelongsInFiles
+        } else {
+            Suspicion::None
+        }
+    }
+
+    /// Whether the files leave the object `key` to another repository: that of an application has no Gateway, and that of
+    /// a platform has no Service in an application's namespace.
+    fn is_out_of_scope(&self, kind: ObjectKind, key: &ObjectKey, references: &[&Reference]) -> bool {
+        let has_none = |kind| self.present_keys(kind).next().is_none();
+        let mut referrers = references
+            .iter()
+            .filter_map(|reference| self.documents.get(&reference.from));
+        match kind {
+            ObjectKind::Gateway => has_none(kind),
+            // Files that are named directly should have all Services, unless they are only Routes and policies.
+            ObjectKind::Service if referrers.all(|document| document.is_named) => {
+                has_none(kind) && has_none(ObjectKind::Gateway)
+            }
+            ObjectKind::Service => self.present_keys(kind).all(|other| other.namespace != key.namespace),
+            _ => false,
+        }
+    }
+
+    /// The name or port of the listener that `reference` names, if its Gateway is in the files and lacks it.
+    fn missing_listener(&self, reference: &Reference) -> Option<String> {
+        let AnyObject::Gateway(gateway) = self.present.get(&(reference.kind, reference.key.clone()))? else {
+            return None;
+        };
+        let mut listeners = gateway.spec.listeners.iter();
+        if let Some(section) = reference.value.get("sectionName").and_then(Value::as_str) {
+            return listeners
+                .all(|listener| *listener.name != *section)
+                .then(|| section.to_owned());
+        }
+        let port = reference.value.get("port")?.as_i64()?;
+        listeners
+            .all(|listener| i64::from(listener.port) != port)
+            .then(|| port.to_string())
+    }
+
+    /// Gives each Gateway one warning for all its missing listeners that a patch is likely to add.
+    fn doubt_patched_listeners(&mut self, references: &[Reference]) {
+        let mut by_gateway: BTreeMap<&ObjectKey, (BTreeSet<String>, BTreeSet<&str>)> = BTreeMap::new();
+        for reference in references {
+            let Some(listener) = self.missing_listener(reference) else {
+                continue;
+            };
+            let Some(file) = self
+                .unread
+                .iter()
+                .find_map(|source| source.file_with_listener(&listener))
+            else {
+                continue;
+            };
+            let fields = self.expected.unknowns.fields.entry(reference.from.clone()).or_default();
+            fields.push((
+                reference.path.clone(),
+                format!("{file} may add listener {listener} to Gateway {}", reference.key),
+            ));
+            let (listeners, files) = by_gateway.entry(&reference.key).or_default();
+            listeners.insert(listener);
+            files.insert(file);
+        }
+
+        for (key, (listeners, files)) in by_gateway {
+            let why = format!("{} may add listeners", list(files, "and"));
+            let cause = format!("Gateway {key} has no listener {} in the files", list(listeners, "or"));
+            let mut finding = NO_SUCH_SECTION
+                .found(reported("Gateway", key), cause)
+                .at("spec.listeners")
+                .fix("add the listeners to the Gateway, or apply the patch in a kustomization");
+            weaken(&mut finding, &why);
+            self.expected.findings.push(finding);
+            self.expected.unknowns.routes = Some(why);
+        }
     }
 
     /// Whether the name or namespace in `reference` has a variable without a value.
@@ -454,23 +553,21 @@ impl<'c> Search<'c> {
         fields.any(|field| document.is_unknown_field(&format!("{}.{field}", reference.path)))
     }
 
-    /// Makes warnings of the findings that the object `key` is missing, unless that is certain.
-    fn doubt_absence(&mut self, kind: ObjectKind, key: &ObjectKey, references: &[&Reference]) {
-        if absent::is_deleted(self.content, kind, key) {
+    /// Makes warnings of the findings about `missing`, if there is a `doubt` or a reference has an assumed namespace.
+    fn doubt_absence(&mut self, missing: &Missing<'_>, doubt: Option<&str>, references: &[&Reference]) {
+        let Missing {
+            kind, key, suspicion, ..
+        } = *missing;
+        if suspicion == Suspicion::Deleted {
             return;
         }
         let has_namesake = self.present_keys(kind).any(|other| other.name == key.name);
-        let has_near_name = has_namesake || self.has_near_name(kind, key);
-        let mut source = absent::possible_source(self.content, kind, key, has_near_name);
-        if source.is_none() && kind == ObjectKind::Service && !self.has_services_of(&key.namespace, references) {
-            source = Some(format!("the files have no Service in namespace {}", key.namespace));
-        }
-
+        let mut warned = BTreeSet::new();
         for reference in references {
             let referrer = self.documents.get(&reference.from);
             let inherits_guess =
                 reference.value.get("namespace").is_none() && referrer.is_some_and(Document::has_uncertain_namespace);
-            let why = match &source {
+            let why = match doubt {
                 Some(why) => why,
                 None if has_namesake && inherits_guess => "the namespace of the reference is assumed",
                 None => continue,
@@ -480,28 +577,25 @@ impl<'c> Search<'c> {
                 .add_doubt(&reference.from, &reference.path, &[], why);
             self.note_guess(kind, key, &[*reference]);
             if kind == ObjectKind::Secret && reference.path.starts_with("spec.listeners") {
-                self.assume_certificate(reference, why);
+                // Without a stand-in, the listener would have no Routes.
+                if !self.expected.has_stand_in(kind, key) {
+                    self.add_stand_in(kind, key, secrets::certificate_manifest());
+                }
+                if !self.has_unknown_name(reference) && warned.insert(&reference.from) {
+                    self.warn_of_certificate(reference, why);
+                }
             }
         }
     }
 
-    /// Warns that the Secret of a listener is missing, and gives it a stand-in. Otherwise the listener would have no Routes.
-    fn assume_certificate(&mut self, reference: &Reference, why: &str) {
+    /// Warns that the Secret of a listener is missing.
+    fn warn_of_certificate(&mut self, reference: &Reference, why: &str) {
         let Reference { key, path, .. } = reference;
-        if !self.expected.has_stand_in(ObjectKind::Secret, key) {
-            self.add_stand_in(ObjectKind::Secret, key, secrets::certificate_manifest());
-        }
         let cause = format!("there is no Secret {key} in the files");
-        let is_reported = self
-            .expected
-            .findings
-            .iter()
-            .any(|finding| finding.object == referrer(reference) && finding.cause.starts_with(&cause));
-        if is_reported || self.has_unknown_name(reference) {
-            return;
-        }
-        let finding = NO_SUCH_CERTIFICATE.found(referrer(reference), cause);
-        let mut finding = finding.at(format!("{path}.name")).fix(NO_SUCH_CERTIFICATE.fix);
+        let mut finding = NO_SUCH_CERTIFICATE
+            .found(referrer(reference), cause)
+            .at(format!("{path}.name"))
+            .fix(NO_SUCH_CERTIFICATE.fix);
         weaken(&mut finding, why);
         self.expected.findings.push(finding);
     }
@@ -512,17 +606,6 @@ impl<'c> Search<'c> {
         let mut unchecked = self.content.unchecked.iter();
         self.present_keys(kind).any(is_meant)
             || unchecked.any(|document| document.known_kind() == Some(kind) && is_typo(&key.name, document.name()))
-    }
-
-    /// Whether the files should have the Services in `namespace`, since they have one there. Files that are named directly
-    /// should have all if they have any.
-    fn has_services_of(&self, namespace: &str, references: &[&Reference]) -> bool {
-        let mut referrers = references
-            .iter()
-            .filter_map(|reference| self.documents.get(&reference.from));
-        let is_named = referrers.all(|document| document.is_named);
-        self.present_keys(ObjectKind::Service)
-            .any(|key| is_named || *key.namespace == *namespace)
     }
 
     /// Notes that the object `key` may exist for `references`, although nothing in the files creates it.
@@ -536,29 +619,17 @@ impl<'c> Search<'c> {
         );
     }
 
-    /// Whether a Gateway is expected. Files without any Gateway get each that they name.
-    fn expect_gateway(&mut self, key: &ObjectKey, references: &[&Reference]) -> Option<Expectation> {
-        let kind = ObjectKind::Gateway;
-        let why = match self.expect_other(kind, key) {
-            Some(expectation) => expectation.why,
-            None if self.present_keys(kind).next().is_some() || self.has_near_name(kind, key) => return None,
-            None if absent::is_deleted(self.content, kind, key) || absent::has_broken(self.content, kind) => {
-                return None;
-            }
-            None => {
-                self.note_guess(kind, key, references);
-                "created elsewhere with listeners that admit the Routes, since the files have no Gateway".to_owned()
-            }
-        };
+    /// Assumes a Gateway that admits all `references`.
+    fn expect_gateway(&mut self, key: &ObjectKey, references: &[&Reference], why: &str) -> Expectation {
         // A Route with a parent in the files is checked there, and a request would match both.
         if references
             .iter()
             .any(|reference| self.with_present_parent.contains(&reference.from))
         {
-            return Some(Expectation::without_stand_in(&why));
+            return Expectation::without_stand_in(why);
         }
 
-        let class = ObjectKey::cluster(gateways::ASSUMED);
+        let class = ObjectKey::cluster(ASSUMED);
         if !self.expected.has_stand_in(ObjectKind::GatewayClass, &class) {
             self.add_stand_in(
                 ObjectKind::GatewayClass,
@@ -566,7 +637,7 @@ impl<'c> Search<'c> {
                 class_manifest(&self.config.controller_name),
             );
         }
-        let secret = ObjectKey::new(&key.namespace, gateways::ASSUMED);
+        let secret = ObjectKey::new(&key.namespace, ASSUMED);
         self.add_stand_in(ObjectKind::Secret, &secret, secrets::certificate_manifest());
 
         let reason = format!("Gateway {key} isn't in the files");
@@ -577,7 +648,17 @@ impl<'c> Search<'c> {
             self.doubt_fit_with_gateway(reference, &reason);
         }
         self.expected.unknowns.routes = Some(reason);
-        Some(Expectation::with_stand_in(why, gateways::manifest(references)))
+        let referrers = references.iter().map(
+            |Reference {
+                 from: (kind, _), value, ..
+             }| Referrer { kind, reference: value },
+        );
+        let spec = stand_in_gateway::spec(
+            ASSUMED,
+            referrers.collect(),
+            ListenerStyle::Usual { certificate: ASSUMED },
+        );
+        Expectation::with_stand_in(why, json!({"spec": spec}))
     }
 
     /// The listeners of an assumed Gateway are unknown, and so are the kinds of filters and backends that its controller has.
@@ -613,25 +694,6 @@ impl<'c> Search<'c> {
         );
     }
 
-    /// Why the Service `key` is assumed although nothing in the files creates it: they leave its namespace to another tool.
-    fn guess_service(&mut self, key: &ObjectKey, references: &[&Reference]) -> Option<&'static str> {
-        let kind = ObjectKind::Service;
-        let is_likely_mistake = self.has_services_of(&key.namespace, references)
-            || self.has_similar_service(key)
-            || absent::has_workload(self.content, key)
-            || absent::has_broken(self.content, kind)
-            || absent::is_deleted(self.content, kind, key);
-        if is_likely_mistake {
-            return None;
-        }
-        self.note_guess(kind, key, references);
-        let why = format!("the files have no Service in namespace {}", key.namespace);
-        for Reference { from, path, .. } in references {
-            self.expected.unknowns.add_doubt(from, path, OF_GRANTS, &why);
-        }
-        Some("installed by another tool, since the files have no Service in that namespace")
-    }
-
     fn add_stand_in(&mut self, kind: ObjectKind, key: &ObjectKey, mut manifest: Value) {
         let namespace = if key.namespace.is_empty() {
             None
@@ -659,39 +721,23 @@ impl<'c> Search<'c> {
         of_kind.map(|(_, key)| key)
     }
 
-    /// The releases that may create objects in `namespace`, and weren't rendered.
-    fn unrendered_releases(&self, namespace: &str) -> Vec<&'c Release> {
-        let releases = self.content.releases.iter();
-        releases.filter(|release| release.is_unrendered_in(namespace)).collect()
-    }
-
-    /// Whether the object is in files that weren't checked, such as a kustomization that can't be built.
-    fn is_in_unchecked_files(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
-        let Content {
-            documents, unchecked, ..
-        } = self.content;
-        let is_the_object = |document: &Document| document.known_kind() == Some(kind) && *document.name() == *key.name;
-        unchecked.iter().any(is_the_object)
-            || documents
-                .iter()
-                .any(|document| is_encrypted_object(document, &key.name))
-    }
-
-    /// Whether a Secret or ConfigMap is expected.
-    fn expect_secret(&self, kind: ObjectKind, key: &ObjectKey, references: &[&Reference]) -> Option<Expectation> {
+    /// Whether a Secret or ConfigMap is expected: from an object in the files, or else from the unread `origin`.
+    fn expect_secret(
+        &self,
+        kind: ObjectKind,
+        key: &ObjectKey,
+        references: &[&Reference],
+        origin: Option<&str>,
+    ) -> Option<Expectation> {
         let documents = self.content.documents.iter().chain(&self.content.unchecked);
         let creator = secrets::creator(documents, kind.names().kind, key);
-        let releases = self.unrendered_releases(&key.namespace);
+
         let why = match creator.as_ref().map(|creator| creator.document) {
             // The object itself is encrypted, or is copied from another namespace.
             Some(document) if document.known_kind() == Some(kind) => "present, with unknown contents".to_owned(),
             Some(document) if document.is_of_gateway() => "created by cert-manager".to_owned(),
             Some(document) => format!("created from the {} in the files", document.kind),
-            None if self.is_in_unchecked_files(kind, key) => IN_UNCHECKED_FILES.to_owned(),
-            None if releases.iter().any(|release| release.mentions(&key.name)) => {
-                "created by a chart whose values have the name".to_owned()
-            }
-            None => return None,
+            None => origin?.to_owned(),
         };
 
         let certificate_names = creator.map(|creator| creator.names).unwrap_or_default();
@@ -706,11 +752,7 @@ impl<'c> Search<'c> {
         Some(Expectation::with_stand_in(why, manifest))
     }
 
-    fn expect_service(&mut self, key: &ObjectKey, references: &[&Reference]) -> Option<Expectation> {
-        let why = self
-            .likely_service_source(key)
-            .or_else(|| self.possible_service_source(key, references))
-            .or_else(|| self.guess_service(key, references))?;
+    fn expect_service(&mut self, references: &[&Reference], why: &str) -> Expectation {
         for reference in references {
             // A policy may name a port of the Service, and those names are unknown.
             if reference.value.get("port").is_none() {
@@ -718,65 +760,23 @@ impl<'c> Search<'c> {
             }
         }
         let manifest = json!({"spec": {"ports": service_ports(references)}});
-        Some(Expectation::with_stand_in(why, manifest))
-    }
-
-    /// Why the Service `key` exists, if its name fits something in the files.
-    fn likely_service_source(&self, key: &ObjectKey) -> Option<&'static str> {
-        let releases = self.unrendered_releases(&key.namespace);
-        if releases.iter().any(|release| release.may_name(&key.name)) {
-            Some(FROM_UNRENDERED_CHART)
-        } else if self.is_in_unchecked_files(ObjectKind::Service, key) {
-            Some(IN_UNCHECKED_FILES)
-        } else if self.is_operator_service(key) {
-            Some("created by an operator")
-        } else if self.fits_remote_source(&key.name) {
-            Some("created by a remote base or repository")
-        } else {
-            None
-        }
-    }
-
-    /// Whether a well-known controller creates the Service `key`, or it is named after a custom resource beside it.
-    fn is_operator_service(&self, key: &ObjectKey) -> bool {
-        let is_of_proxies = key.name.starts_with("envoy-") && *key.namespace == *self.config.controller_namespace;
-        let is_of_flux = &*key.name == "webhook-receiver" && self.content.is_gitops;
-        let is_of_prometheus = key.name.ends_with("-operated");
-        if is_of_proxies || is_of_flux || is_of_prometheus {
-            return true;
-        }
-
-        self.content.documents.iter().any(|document| {
-            may_create_services(document)
-                && document.namespace() == &*key.namespace
-                && (is_named_after(&key.name, document.name())
-                    || is_named_after(&key.name, &document.kind.to_lowercase()))
-        })
-    }
-
-    /// Whether the first word of `name` is in the URL of a remote base or repository.
-    fn fits_remote_source(&self, name: &str) -> bool {
-        let first_word = name.split_once('-').map_or(name, |(word, _)| word);
-        let mut urls = self.content.remote.iter();
-        urls.any(|url| url.replace('-', "").contains(first_word))
+        Expectation::with_stand_in(why, manifest)
     }
 
     /// Why the Service `key` may exist although its name fits nothing: its namespace has an unrendered chart. Unless
     /// several objects agree on the name, each of the `references` gets a warning.
-    fn possible_service_source(&mut self, key: &ObjectKey, references: &[&Reference]) -> Option<&'static str> {
-        let mut releases = self.unrendered_releases(&key.namespace);
-        // A chart whose namespace is unknown says nothing about this one.
-        releases.retain(|release| !release.namespace.is_empty());
-        if releases.is_empty() || self.has_similar_service(key) {
-            return None;
-        }
+    fn leave_to_charts(&mut self, key: &ObjectKey, references: &[&Reference]) -> &'static str {
         let referrers: BTreeSet<&KindAndKey> = references.iter().map(|reference| &reference.from).collect();
         if referrers.len() >= REFERRERS_THAT_RULE_OUT_A_TYPO {
-            return Some("created by something in that namespace, since several objects refer to it");
+            return "created by something in that namespace, since several objects refer to it";
         }
 
-        let names: BTreeSet<&String> = releases.iter().map(|release| &release.name).collect();
-        let names = list(names, "or");
+        let releases = self
+            .content
+            .releases
+            .iter()
+            .filter(|release| release.unrendered.is_some() && *release.namespace == *key.namespace);
+        let names = list(releases.map(|release| &release.name).collect::<BTreeSet<_>>(), "or");
         let cause =
             format!("there is no Service {key} in the files; only the chart of release {names} could create it");
         for reference in references {
@@ -789,14 +789,7 @@ impl<'c> Search<'c> {
                 .fix(BACKEND_NOT_IN_FILES.fix);
             self.expected.findings.push(finding);
         }
-        Some("possibly created by a chart in that namespace")
-    }
-
-    /// Whether a Service in the files has nearly the name of `key`, or has it in another namespace.
-    fn has_similar_service(&self, key: &ObjectKey) -> bool {
-        self.present_keys(ObjectKind::Service).any(|other| {
-            other.name == key.name || (other.namespace == key.namespace && is_misspelling(&key.name, &other.name))
-        })
+        "possibly created by a chart in that namespace"
     }
 
     fn expect_class(&self, name: &str) -> Option<Expectation> {
@@ -823,29 +816,11 @@ impl<'c> Search<'c> {
                 .documents
                 .iter()
                 .any(|document| document.is_gateway() && !document.is_named)
-            || absent::unread_anywhere(content).is_some()
             || content.releases.iter().any(|release| release.unrendered.is_some());
         if has_own_class || !has_unread_sources {
             return None;
         }
         let why = format!("created elsewhere, for the controller {controller}");
         Some(Expectation::with_stand_in(why, class_manifest(controller)))
-    }
-
-    /// Whether a Gateway, Route or other object is expected.
-    fn expect_other(&self, kind: ObjectKind, key: &ObjectKey) -> Option<Expectation> {
-        if self.is_in_unchecked_files(kind, key) {
-            return Some(Expectation::without_stand_in(IN_UNCHECKED_FILES));
-        }
-
-        if self.has_near_name(kind, key) {
-            return None;
-        }
-        let is_created = self
-            .content
-            .releases
-            .iter()
-            .any(|release| release.may_create(kind, key));
-        is_created.then(|| Expectation::without_stand_in(FROM_UNRENDERED_CHART))
     }
 }

@@ -34,9 +34,14 @@ impl Release {
         found
     }
 
+    /// Whether `name` has the name of the release or of its chart.
+    pub(super) fn is_namesake_of(&self, name: &str) -> bool {
+        is_named_after(name, &self.name) || is_named_after(name, &self.chart.name)
+    }
+
     /// Whether a chart would call one of its objects `name`: after the release, the chart, or a part in its values.
     pub(super) fn may_name(&self, name: &str) -> bool {
-        if is_named_after(name, &self.name) || is_named_after(name, &self.chart.name) || self.mentions(name) {
+        if self.is_namesake_of(name) || self.mentions(name) {
             return true;
         }
 

@@ -1,48 +1,49 @@
 //! What a tree shows about objects that its manifests lack: a script installs more, or the next commit deletes them.
 
+use std::borrow::Cow;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use gateway_documents::pointer::string_at;
 use gateway_plugin_input::input::{self, SourceFile};
 
-use crate::content::Content;
+use crate::content::installers::{Creates, Installer, Language};
+use crate::content::{Content, Surroundings};
 use crate::document::Document;
 use crate::files::Files;
 use crate::render::tool;
 use crate::revision::{BlobReader, git};
 
-/// The commands and resources with which scripts, instructions and other tools install objects.
-const INSTALLING: [&str; 14] = [
-    "helm install",
-    "helm upgrade",
-    "helm_release",
-    "helmfile",
-    "istioctl install",
-    "kubectl apply -f http",
-    "kubectl apply -k http",
-    "kubectl create ",
-    "kubectl expose",
-    "kubectl_manifest",
-    "kubernetes.core.",
-    "kubernetes_manifest",
-    "kubernetes_secret",
-    "kubernetes_service",
-];
-
 /// Notes in `content` what installs more objects than `files` have, and what the next commit deletes.
 pub(crate) fn note(files: &Files, content: &mut Content) {
+    let mut surroundings = Surroundings::default();
     for path in files.below(&files.directory) {
-        let is_page = path.extension().is_some_and(|extension| extension == "md");
-        let found = if is_page {
-            &mut content.instructions
-        } else {
-            &mut content.installer
+        let Some(language) = Language::of(&file_name(&path).to_lowercase()) else {
+            continue;
         };
-        if found.is_none() && installs_objects(files, &path) {
-            *found = Some(files.name(&path));
+        // A file that can't be read shows nothing, so the findings stay errors.
+        let bytes = files.bytes(&path).unwrap_or_default();
+        let creates = language.read(&String::from_utf8_lossy(&bytes));
+        if !creates.is_empty() {
+            surroundings.installers.push(installer(files, &path, creates));
         }
     }
+    for path in &files.listed {
+        for document in files.documents(path) {
+            if document.is_gateway() || document.is("", "Service") {
+                let kustomization = path.parent().and_then(|directory| files.kustomization_in(directory));
+                surroundings.written.push((document, kustomization));
+            } else if is_listener_patch(&document) && !is_for_kustomize(files, path) {
+                let creates = vec![Creates::listeners(document.source_text())];
+                surroundings.installers.push(installer(files, path, creates));
+                surroundings.listener_patches.push(files.name(path));
+                content.used.insert(path.clone());
+            }
+        }
+    }
+    content.surroundings.push(Arc::new(surroundings));
+
     if files.is_git_work_tree()
         && let Err(error) = add_deleted_objects(files, content)
     {
@@ -50,25 +51,38 @@ pub(crate) fn note(files: &Files, content: &mut Content) {
     }
 }
 
-/// Whether the file `path` is of another deployment tool, or has commands that install objects.
-fn installs_objects(files: &Files, path: &Path) -> bool {
-    let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
-    let extension = name.rsplit_once('.').map_or("", |(_, extension)| extension);
-    let is_named = |starts: &[&str]| starts.iter().any(|start| name.starts_with(start));
-    if is_named(&["helmfile", "pulumi.", "skaffold.", "tiltfile"]) {
-        return true;
-    }
+fn file_name(path: &Path) -> Cow<'_, str> {
+    path.file_name().unwrap_or_default().to_string_lossy()
+}
 
-    let may_have_commands = is_named(&["makefile", "justfile", "taskfile", "playbook"])
-        || matches!(extension, "sh" | "bash" | "ps1" | "mk" | "just" | "md" | "tf");
-    let may_have_objects = matches!(extension, "jsonnet" | "libsonnet" | "cue");
-    if !may_have_commands && !may_have_objects {
+fn installer(files: &Files, path: &Path, creates: Vec<Creates>) -> Installer {
+    let file = path
+        .strip_prefix(&files.directory)
+        .unwrap_or(path)
+        .display()
+        .to_string();
+    Installer { file, creates }
+}
+
+/// Whether `document` is a JSON patch of the listeners of a Gateway.
+fn is_listener_patch(document: &Document) -> bool {
+    if !document.source_text().contains("/spec/listeners") {
         return false;
     }
-    // A file that can't be read shows nothing, so the findings stay errors.
-    let bytes = files.bytes(path).unwrap_or_default();
-    let text = String::from_utf8_lossy(&bytes);
-    INSTALLING.iter().any(|words| text.contains(words)) || (may_have_objects && text.contains("apiVersion"))
+    let mut operations = document.value().as_array().into_iter().flatten();
+    operations.any(|operation| string_at(operation, "/path").starts_with("/spec/listeners"))
+}
+
+/// Whether a kustomization names the patch `path`, or is beside it and should name it.
+fn is_for_kustomize(files: &Files, path: &Path) -> bool {
+    let name = file_name(path);
+    let mut kustomizations = files.listed.iter().filter(|other| Files::is_kustomization(other));
+    kustomizations.any(|kustomization| {
+        kustomization.parent() == path.parent()
+            || files
+                .read(kustomization)
+                .is_ok_and(|file| file.source.text.contains(&*name))
+    })
 }
 
 /// Adds the Services and Gateways in the files whose deletion is staged to `content`.

@@ -1,14 +1,18 @@
 //! What reading a part of a tree yields: objects, and everything that could not be checked.
 
+pub(crate) mod installers;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use gateway_api::kinds::ObjectKind;
 use gateway_findings::report::Finding;
 use gateway_plugin_input::input::SourceFile;
 use gateway_reports::facts::sources::weaken;
 use serde_json::Value;
 
+use self::installers::Installer;
 use super::budget::{RenderBudget, VALUE_BYTES};
 use super::document::{Document, field_name, walk};
 use super::files::Unreadable;
@@ -28,10 +32,10 @@ pub(crate) struct Content {
     pub(crate) not_checked: BTreeSet<(String, String)>,
     /// What the real tool may render differently: the reason, and the source.
     pub(crate) partial: BTreeSet<(String, String)>,
-    /// The script or other file that installs objects that the manifests don't show.
-    pub(crate) installer: Option<String>,
-    /// The page that tells its reader to install such objects.
-    pub(crate) instructions: Option<String>,
+    /// The kinds and names of the objects of each source in `partial` that translation may read.
+    pub(crate) partial_objects: BTreeMap<String, BTreeSet<(ObjectKind, String)>>,
+    /// What each directory that the user named has besides what it deploys.
+    pub(crate) surroundings: Vec<Arc<Surroundings>>,
     /// The objects of the files that the next commit deletes.
     pub(crate) deleted: Vec<Document>,
     /// Whether files that can't be read have Routes.
@@ -67,8 +71,8 @@ impl Content {
             remote,
             not_checked,
             partial,
-            installer,
-            instructions,
+            partial_objects,
+            surroundings,
             deleted,
             has_unread_routes,
             findings,
@@ -87,8 +91,10 @@ impl Content {
         self.remote.extend(remote);
         self.not_checked.extend(not_checked);
         self.partial.extend(partial);
-        self.installer = self.installer.take().or(installer);
-        self.instructions = self.instructions.take().or(instructions);
+        for (source, objects) in partial_objects {
+            self.partial_objects.entry(source).or_default().extend(objects);
+        }
+        self.surroundings.extend(surroundings);
         self.deleted.extend(deleted);
         self.has_unread_routes |= has_unread_routes;
         self.findings.extend(findings);
@@ -121,6 +127,9 @@ impl Content {
         }
         for (why, what) in self.not_checked.iter().chain(&self.partial) {
             budget.spend_bytes(VALUE_BYTES + why.len() + what.len());
+        }
+        for (_, name) in self.partial_objects.values().flatten() {
+            budget.spend_bytes(VALUE_BYTES + name.len());
         }
         for url in &self.remote {
             budget.spend_bytes(VALUE_BYTES + url.len());
@@ -156,6 +165,10 @@ impl Content {
             self.documents.is_empty() && !self.releases.is_empty() && self.releases.iter().all(is_unrendered);
         if !lacks_result {
             self.partial.insert((why.to_owned(), what.to_owned()));
+            let objects = self.partial_objects.entry(what.to_owned()).or_default();
+            for document in &self.documents {
+                objects.extend(document.known_kind().map(|kind| (kind, document.name().to_owned())));
+            }
         }
     }
 
@@ -189,6 +202,16 @@ impl Content {
                 && (namespace.is_empty() || document.namespace().is_empty() || document.namespace() == namespace)
         })
     }
+}
+
+/// What a directory has besides what it deploys.
+#[derive(Debug, Default)]
+pub(crate) struct Surroundings {
+    pub(crate) installers: Vec<Installer>,
+    /// The JSON patches of listeners that no kustomization names.
+    pub(crate) listener_patches: Vec<String>,
+    /// Its Gateways and Services as they are written, deployed or not, each with the kustomization beside it.
+    pub(crate) written: Vec<(Document, Option<PathBuf>)>,
 }
 
 /// A variable without a value.
