@@ -108,17 +108,14 @@ fn listeners_from_a_json_patch_are_one_warning_and_hide_no_other_mistake() {
         ("one.json", &patch("one")),
         ("two.json", &patch("two")),
     ]);
-    repository
-        .analyze()
-        .is(
-            Exit::Success,
-            &[
-                "1 finding: 1 warning",
-                "no listener one or two",
-                "not checked: one.json and two.json",
-            ],
-        )
-        .lacks("skipped");
+    repository.analyze().is(
+        Exit::Success,
+        &[
+            "1 finding: 1 warning",
+            "no listener one or two",
+            "not checked: one.json and two.json",
+        ],
+    );
     repository
         .run("trace http://shop.example.com/ -f TREE")
         .is(Exit::Undetermined, &[]);

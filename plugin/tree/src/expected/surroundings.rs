@@ -38,7 +38,6 @@ pub(crate) fn note(files: &Files, content: &mut Content) {
                 let creates = vec![Creates::listeners(document.source_text())];
                 surroundings.installers.push(installer(files, path, creates));
                 surroundings.listener_patches.push(files.name(path));
-                content.used.insert(path.clone());
             }
         }
     }
