@@ -79,7 +79,7 @@ fn read_within(
     budget.check()?;
 
     if request.configuration.is_none() {
-        result.configuration = Some(configuration::find(&content)?.configuration);
+        result.configuration = configuration::find_written(&content)?;
     }
     Ok(result)
 }

@@ -1,5 +1,6 @@
 //! Several clusters or overlays in one tree.
 
+mod configuration;
 mod guesses;
 
 use gateway_plugin_input::exit::Exit;

@@ -364,3 +364,17 @@ fn labels_of_the_namespaces_in_a_tree_decide_what_the_controller_watches() {
     .is(Exit::Success, &["cart.example.com", "Ingress team/wiki"])
     .lacks("wiki.example.com");
 }
+
+#[test]
+fn assumed_configuration_does_not_make_forward_authentication_ready() {
+    let protected = ingress("cart", &["auth-url: http://auth.sso.svc.cluster.local/check"]);
+    Repository::with(&[
+        (
+            "cluster/apps.yaml",
+            &crate::trees::flux::kustomization("apps", "./apps", ""),
+        ),
+        ("apps/all.yaml", &joined(&[&protected, CONTROLLER])),
+    ])
+    .run("convert -f TREE")
+    .is(Exit::Problem, &["enableLua"]);
+}
