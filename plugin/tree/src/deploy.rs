@@ -11,7 +11,9 @@ use super::budget::{RenderBudget, VALUE_BYTES};
 use super::content::Content;
 use super::document::Document;
 use super::gitops::flux::{KustomizationChecks, PostBuild};
-use super::gitops::source::{Repository, Source, Target, Unfollowed};
+use super::gitops::source::{
+    HAS_UNKNOWN_NAMESPACE, Repository, Source, Target, Unfollowed, has_unknown_file, missing_values_finding,
+};
 use super::gitops::{argo, flux};
 use super::render::helm::{ChartRenderer, HelmJob, HelmOutput};
 use super::render::kustomize::{KustomizeJob, Stage};
@@ -274,8 +276,21 @@ impl Progress {
     }
 
     /// Adds the rendered `content` of `source`, with its variables and namespace, and follows its Flux and Argo CD objects.
-    fn add(&mut self, source: Source, mut content: Content, mut post_build: PostBuild, repository: &Repository<'_>) {
+    fn add(
+        &mut self,
+        mut source: Source,
+        mut content: Content,
+        mut post_build: PostBuild,
+        repository: &Repository<'_>,
+    ) {
         let budget = &*repository.files.budget;
+        if source.namespace.is_none() && matches!(source.target, Target::Directory { .. }) {
+            if needs_default_namespace(&content) {
+                source.partial.push(HAS_UNKNOWN_NAMESPACE.to_owned());
+            } else {
+                source.namespace = Some(String::new());
+            }
+        }
         let mut reconciliation = KustomizationChecks::new(&source, self.depth == 1, repository);
         if let Some(reconciliation) = &mut reconciliation {
             reconciliation.check_post_build(&mut post_build);
@@ -391,6 +406,19 @@ fn as_written(documents: Vec<Document>, budget: &RenderBudget) -> Job {
     Job::Done(Box::new(content))
 }
 
+/// Whether the namespace that `content` is deployed to may affect routing, since not all its objects name their own.
+fn needs_default_namespace(content: &Content) -> bool {
+    let lacks_namespace = |document: &Document| {
+        let is_cluster_scoped = matches!(
+            document.kind.as_str(),
+            "Namespace" | "GatewayClass" | "CustomResourceDefinition"
+        );
+        document.is_applicable() && document.namespace().is_empty() && !is_cluster_scoped
+    };
+    let is_complete = content.releases.is_empty() && content.remote.is_empty() && !content.has_unread_parts;
+    !is_complete || content.documents.iter().chain(&content.unchecked).any(lacks_namespace)
+}
+
 /// The namespace that most objects of `content` name.
 fn likely_namespace(content: &Content) -> String {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
@@ -429,21 +457,22 @@ fn mark_partial(source: &Source, more_reasons: &[String], content: &mut Content)
 
 /// Notes in `content` why a source of `document` isn't rendered.
 fn note_unfollowed(document: &Document, why: Unfollowed, content: &mut Content) {
-    let has_variable_in_path = document
-        .unknown_fields
-        .iter()
-        .any(|(field, _)| field.ends_with(".path"));
     match why {
         Unfollowed::Remote(source) => {
             content.remote.insert(source);
         }
-        Unfollowed::Missing(path) if has_variable_in_path => {
+        Unfollowed::Missing(path) | Unfollowed::MissingValues(path) if has_unknown_file(document) => {
             let why = format!("the path {path} has a variable without a value");
             note_unknown_paths(document, why, content);
         }
-        Unfollowed::Missing(path) => content
-            .findings
-            .push(missing_path_finding(document, &path, Severity::Warning)),
+        Unfollowed::MissingValues(file) if document.partial.is_none() => {
+            content.findings.push(missing_values_finding(document, &file));
+        }
+        Unfollowed::Missing(path) | Unfollowed::MissingValues(path) => {
+            content
+                .findings
+                .push(missing_path_finding(document, &path, Severity::Warning));
+        }
         Unfollowed::Unknown(why) => note_unknown_paths(document, why, content),
     }
 }
@@ -457,11 +486,10 @@ fn note_unknown_paths(document: &Document, why: String, content: &mut Content) {
 /// repositories keep Applications for removed directories, so for Argo CD this is only a warning.
 fn is_certainly_missing(document: &Document, path: &str, repository: &Repository<'_>) -> bool {
     let reads_this_revision = flux::is_kustomization(document) && flux::reads_main_branch(document, repository);
-    let has_unknown_path = document
-        .unknown_fields
-        .iter()
-        .any(|(field, _)| field.ends_with(".path"));
-    reads_this_revision && document.partial.is_none() && !has_unknown_path && repository.certainly_lacks(path)
+    reads_this_revision
+        && document.partial.is_none()
+        && !has_unknown_file(document)
+        && repository.certainly_lacks(&repository.base, path)
 }
 
 fn missing_path_finding(document: &Document, path: &str, severity: Severity) -> Finding {

@@ -79,9 +79,9 @@ fn template_that_links_outside_the_tree_is_listed_as_not_checked() {
 #[test]
 fn missing_values_file_is_reported_unless_it_is_optional() {
     with_local_chart("{valueFiles: [production.yaml]}").analyze().is(
-        Exit::Success,
+        Exit::Problem,
         &[
-            "EGX-9105",
+            "error EGX-9105",
             "not checked: the values file production.yaml of release shop: it doesn't exist",
         ],
     );

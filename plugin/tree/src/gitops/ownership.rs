@@ -16,6 +16,8 @@ pub(crate) struct DeclaredPath {
     /// The name or URL of the repository that it is in.
     pub(crate) source: String,
     pub(crate) path: String,
+    /// The file that names it.
+    pub(crate) file: PathBuf,
 }
 
 /// What the files say about one source of Flux.
@@ -51,6 +53,8 @@ struct Evidence {
     base: Option<PathBuf>,
     existing: BTreeSet<PathBuf>,
     missing: BTreeSet<String>,
+    /// The files that name its paths.
+    referrers: BTreeSet<PathBuf>,
 }
 
 /// The sources of one tree.
@@ -139,7 +143,8 @@ fn other_base(files: &Files, top: &Path, source: &NamedSource) -> Option<PathBuf
 }
 
 impl Evidence {
-    fn add_path(&mut self, files: &Files, top: &Path, path: &str) {
+    fn add_path(&mut self, files: &Files, top: &Path, path: &str, referrer: &Path) {
+        self.referrers.insert(referrer.to_path_buf());
         if let Some(found) = existing_path(files, self.base.as_deref().unwrap_or(top), path) {
             self.existing.insert(found);
         } else if !is_top(path) {
@@ -186,10 +191,10 @@ impl Sources {
         let base = likely_top(files, &all_paths);
 
         let mut evidence: BTreeMap<String, Evidence> = BTreeMap::new();
-        for DeclaredPath { source, path } in paths {
+        for DeclaredPath { source, path, file } in paths {
             let entry = evidence.entry(identity(source)).or_default();
             entry.urls.extend(url_identity(source));
-            entry.add_path(files, &base, path);
+            entry.add_path(files, &base, path, file);
         }
         for (name, source) in named {
             let entry = evidence.entry(identity(name)).or_default();
@@ -198,8 +203,8 @@ impl Sources {
                 .extend(source.urls.iter().filter_map(|url| url_identity(url)));
             entry.is_bootstrap = source.is_bootstrap && !source.paths.is_empty();
             entry.base = other_base(files, &base, source);
-            for (path, _) in &source.paths {
-                entry.add_path(files, &base, path);
+            for (path, file) in &source.paths {
+                entry.add_path(files, &base, path, file);
             }
         }
 
@@ -231,6 +236,19 @@ impl Sources {
         evidence.and_then(|source| source.base.as_deref()).unwrap_or(&self.base)
     }
 
+    /// Whether a path that the files write for `source` exists, and so shows where its paths begin.
+    pub(super) fn has_known_base(&self, source: &str) -> bool {
+        let evidence = self.evidence.get(&identity(source));
+        evidence.is_some_and(|source| !source.existing.is_empty())
+    }
+
+    /// Whether `directory` has an object that deploys from an anchor, as the entry directory of a cluster does.
+    fn has_referrer_of_anchor(&self, directory: &Path) -> bool {
+        let anchors = self.anchors.iter().filter_map(|key| self.evidence.get(key));
+        let mut referrers = anchors.flat_map(|anchor| &anchor.referrers);
+        referrers.any(|file| file.starts_with(directory))
+    }
+
     /// Whether `source`, a URL or the kind and name of a Flux source, is this repository.
     pub(super) fn ownership(&self, source: &str) -> Ownership {
         let key = identity(source);
@@ -243,16 +261,19 @@ impl Sources {
             return Ownership::Own;
         }
 
-        let has_other_url = !urls.is_empty() && !self.own_urls.is_empty() && !have_same_name(&urls, &self.own_urls);
+        let urls_differ = !urls.is_empty() && !self.own_urls.is_empty();
+        let has_other_url = urls_differ && !have_same_name(&urls, &self.own_urls);
         if let Some(evidence) = evidence
             && !self.anchors.is_empty()
         {
             // A path that an anchor deploys too is no sign, since many repositories have `./apps`.
-            let count = evidence.existing.difference(&self.own_paths).count();
+            let mut paths = evidence.existing.difference(&self.own_paths);
+            let count = paths.clone().count();
             if count >= PATHS_OF_MIRROR && count > evidence.missing.len() {
                 return Ownership::Own;
             }
-            if count == 0 {
+            // Nor is the entry directory, which a second repository with the same layout has too.
+            if paths.all(|path| urls_differ && self.has_referrer_of_anchor(path)) {
                 return Ownership::Other;
             }
         }

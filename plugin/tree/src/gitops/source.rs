@@ -3,6 +3,8 @@
 use std::cell::OnceCell;
 use std::path::{Path, PathBuf};
 
+use gateway_findings::catalogue::BUILD_FAILS;
+use gateway_findings::report::Finding;
 use serde_json::Value;
 
 use super::flux_sources::catalog::FluxCatalog;
@@ -11,6 +13,9 @@ use super::ownership::{Ownership, Sources, is_top};
 use crate::content::Release;
 use crate::document::Document;
 use crate::files::{Files, Unreadable, normalized};
+
+/// Why a source is partial whose objects depend on a namespace that only Argo CD knows.
+pub(crate) const HAS_UNKNOWN_NAMESPACE: &str = "its namespace has a parameter whose value is unknown";
 
 /// One thing to render.
 #[derive(Clone, Debug)]
@@ -74,6 +79,8 @@ pub(crate) enum Unfollowed {
     Remote(String),
     /// Its path doesn't exist.
     Missing(String),
+    /// The repository certainly lacks this file with values of its chart.
+    MissingValues(String),
     /// Its paths come from somewhere that can't be read.
     Unknown(String),
 }
@@ -83,6 +90,19 @@ impl From<globset::Error> for Unfollowed {
         let pattern = error.glob().unwrap_or_default();
         Self::Unknown(format!("the pattern {pattern} is invalid: {}", error.kind()))
     }
+}
+
+/// Whether `declaration` names a path or a values file with a variable that has no value.
+pub(crate) fn has_unknown_file(declaration: &Document) -> bool {
+    let mut fields = declaration.unknown_fields.iter();
+    fields.any(|(field, _)| field.ends_with(".path") || field.contains(".valueFiles") || field.contains(".valuesFiles"))
+}
+
+/// The error for a `declaration` whose values `file` the repository lacks.
+pub(crate) fn missing_values_finding(declaration: &Document, file: &str) -> Finding {
+    let cause = format!("its chart can't be rendered, because the values file {file} doesn't exist");
+    let finding = BUILD_FAILS.found(declaration.reported_at("spec"), cause);
+    finding.fix("correct the path, or add the file")
 }
 
 /// The Git repository that the tree is.
@@ -123,9 +143,14 @@ impl<'t> Repository<'t> {
 
     /// The place of `path` of `source` in the tree.
     pub(crate) fn find(&self, source: &str, path: &str) -> Result<PathBuf, Unfollowed> {
+        self.find_below(self.base_of(source), source, path)
+    }
+
+    /// The same, if the paths of `source` begin at `base`.
+    pub(super) fn find_below(&self, base: &Path, source: &str, path: &str) -> Result<PathBuf, Unfollowed> {
         let ownership = self.sources.ownership(source);
         let may_be_this_repository = matches!(ownership, Ownership::Own | Ownership::Undecided);
-        match self.files.resolve(self.base_of(source), path.trim_start_matches('/')) {
+        match self.files.resolve(base, path.trim_start_matches('/')) {
             Ok(found) if may_be_this_repository || (ownership == Ownership::Guessed && !is_top(path)) => Ok(found),
             _ if path.contains("${") || path.contains("{{") => {
                 Err(Unfollowed::Unknown(format!("the path {path} has a variable")))
@@ -137,10 +162,10 @@ impl<'t> Repository<'t> {
         }
     }
 
-    /// Whether the repository lacks the missing `path` too, and not only this copy of it.
-    pub(crate) fn certainly_lacks(&self, path: &str) -> bool {
+    /// Whether the repository lacks the missing `path` in `directory` too, and not only this copy of it.
+    pub(crate) fn certainly_lacks(&self, directory: &Path, path: &str) -> bool {
         let files = self.files;
-        let path = normalized(&self.base.join(path.trim_start_matches('/')));
+        let path = normalized(&directory.join(path.trim_start_matches('/')));
         // A submodule that isn't checked out is an empty directory.
         let nearest_parent = path.ancestors().find(|parent| parent.is_dir());
         let is_in_submodule = nearest_parent.is_none_or(|parent| files.below(parent).is_empty());
@@ -155,6 +180,21 @@ impl<'t> Repository<'t> {
     /// The directory that the paths of `source` begin at.
     pub(super) fn base_of(&self, source: &str) -> &Path {
         self.sources.base_of(source)
+    }
+
+    /// The directory that `path` of `source` begins at. If overlays or variables set all paths of the source, that is
+    /// the highest parent of the file of `referrer` that has `path`.
+    pub(super) fn base_of_path<'b>(&'b self, source: &str, path: &str, referrer: &'b Document) -> &'b Path {
+        let base = self.base_of(source);
+        let has_path = |directory: &Path| {
+            directory.starts_with(&self.files.root)
+                && self.files.resolve(directory, path.trim_start_matches('/')).is_ok()
+        };
+        if self.sources.has_known_base(source) || has_path(base) {
+            return base;
+        }
+        let parents = referrer.file.path.iter().flat_map(|file| file.ancestors().skip(1));
+        parents.filter(|parent| has_path(parent)).last().unwrap_or(base)
     }
 
     /// Why what is [found](Self::find) for `source` is partial, if it is.

@@ -302,3 +302,66 @@ fn fix_is_not_applied_if_its_object_or_its_backend_is_partial() {
         );
     }
 }
+
+#[test]
+fn missing_file_of_a_chart_is_an_error() {
+    let remote_chart = with_spec(&format!(
+        "sources: [{{repoURL: 'https://charts.example.invalid', chart: shop, \
+         helm: {{valueFiles: [$own/chart/values.yaml, $own/prdo.yaml]}}}}, {{repoURL: '{URL}', ref: own}}]"
+    ));
+    for declaration in [
+        shop("path: chart, helm: {valueFiles: [prdo.yaml]}"),
+        shop("path: chart, helm: {fileParameters: [{name: a, path: prdo.yaml}]}"),
+        set(
+            "{list: {elements: [{env: prdo}]}}",
+            "path: chart, helm: {valueFiles: ['{{.env}}.yaml']}",
+        ),
+        remote_chart,
+    ] {
+        chart_deployed_by(&declaration)
+            .analyze()
+            .is(Exit::Problem, &["error EGX-9105", "prdo.yaml doesn't exist"]);
+    }
+}
+
+#[test]
+fn missing_values_file_is_no_error_if_argo_cd_may_get_other_files() {
+    for (settings, ignored) in [
+        ("targetRevision: next,", ""),
+        ("plugin: {name: a},", ""),
+        ("", "prod.yaml\n"),
+    ] {
+        let repository = chart_deployed_by(&shop(&format!(
+            "{settings} path: chart, helm: {{valueFiles: [prod.yaml]}}"
+        )));
+        repository.write(".gitignore", ignored);
+        repository.analyze().is(Exit::Success, &["prod.yaml"]);
+    }
+}
+
+#[test]
+fn second_repository_with_the_same_name_does_not_deploy_the_entry_directory() {
+    let (_, name) = URL.rsplit_once('/').unwrap();
+    let other_url = format!("https://git.example.invalid/company/{name}");
+    let other = application("private", "path: argo", "namespace: argocd").replace(URL, &other_url);
+    let repository = deployed_by(
+        &shop("path: shop"),
+        &[("shop/all.yaml", &broken_app()), ("infra/private.yaml", &other)],
+    );
+    repository
+        .analyze()
+        .is(Exit::Problem, &["error EGX-2201", &format!("argo of {other_url}")]);
+}
+
+#[test]
+fn unknown_destination_namespace_matters_only_if_an_object_has_none() {
+    let declaration =
+        set("{list: {elements: [{a: b}]}}", "path: shop").replace("namespace: shop", "namespace: '{{ sha1sum .a }}'");
+    let repository = deployed_by(&declaration, &[("shop/all.yaml", &broken_app())]);
+    repository.analyze().is(Exit::Problem, &["error EGX-2201"]);
+    repository.write(
+        "shop/all.yaml",
+        &joined(&[&wrong_port(), &crate::trees::without_namespace(SERVICE)]),
+    );
+    assert_only_warns(&repository.analyze(), "its namespace has a parameter");
+}

@@ -303,6 +303,7 @@ fn with_failing_chart(values: &str) -> Repository {
             "app-template/Chart.yaml",
             "apiVersion: v2\nname: app-template\nversion: 4.2.0\n",
         ),
+        (".gitignore", "secret.yaml\n"),
         ("app-template/values.yaml", values),
         ("app-template/templates/all.yaml", "{{ fail \"no password\" }}\n"),
     ])

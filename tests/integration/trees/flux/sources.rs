@@ -211,3 +211,74 @@ fn common_metadata_of_a_release_is_added_to_its_objects() {
         .analyze()
         .is_clean(&[]);
 }
+
+#[test]
+fn missing_values_file_of_a_release_is_an_error_only_on_the_main_branch() {
+    let analyze = |branch: &str, settings: &str| {
+        let source = git_repository(
+            "flux-system",
+            "https://example.com/a/b",
+            &format!("  ref: {{branch: {branch}}}\n"),
+        );
+        let chart = CHART.replace(
+            "./chart,",
+            &format!("./chart, {settings} valuesFiles: [chart/prdo.yaml],"),
+        );
+        release(&format!("{chart}  values: {{port: 80}}\n"), &source).analyze()
+    };
+    analyze("main", "").is(Exit::Problem, &["error EGX-9105", "chart/prdo.yaml doesn't exist"]);
+    analyze("main", "ignoreMissingValuesFiles: true,").is_clean(&[]);
+    analyze("next", "").is_clean(&["the values file chart/prdo.yaml"]);
+}
+
+#[test]
+fn path_that_an_overlay_sets_may_begin_below_the_top() {
+    let overlay = "resources: [../base]\npatches:\n  - target: {name: flux-system}\n    \
+        patch: '- {op: replace, path: /spec/path, value: apps/prod}'\n";
+    for written in ["apps/CLUSTER", "PATH"] {
+        let repository = Repository::with(&[
+            (".git/HEAD", ""),
+            (
+                "k8s/clusters/base/apps.yaml",
+                &from_source("OCIRepository", "flux-system", written),
+            ),
+            ("k8s/clusters/base/kustomization.yaml", "resources: [apps.yaml]\n"),
+            ("k8s/clusters/prod/kustomization.yaml", overlay),
+            (
+                "k8s/apps/prod/all.yaml",
+                &joined(&[crate::trees::CLASS, crate::trees::GATEWAY, &wrong_port(), SERVICE]),
+            ),
+        ]);
+        repository
+            .analyze()
+            .is(Exit::Problem, &["error EGX-2201"])
+            .lacks("not checked");
+    }
+}
+
+#[test]
+fn second_repository_with_the_same_name_does_not_deploy_the_entry_directory() {
+    let repository = shop("", ROUTE);
+    repository.write(
+        ".git/config",
+        "[remote \"origin\"]\n\turl = https://example.com/team/infra.git\n",
+    );
+    let source = git_repository("private", "https://example.com/company/infra.git", "");
+    let private = from_source("GitRepository", "private", "./cluster");
+    repository.write("infra/private.yaml", &joined(&[&source, &private]));
+    repository
+        .analyze()
+        .is_clean(&["./cluster of GitRepository private"])
+        .lacks("may be another repository");
+}
+
+#[test]
+fn objects_that_the_target_namespace_merges_are_named_without_json() {
+    let namespace = |name: &str| format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}}}\n");
+    let repository = shop("", ROUTE);
+    repository.write("shop/namespaces.yaml", &joined(&[&namespace("a"), &namespace("b")]));
+    repository
+        .analyze()
+        .is(Exit::Problem, &["several objects become Namespace shop"])
+        .lacks("apiVersion");
+}

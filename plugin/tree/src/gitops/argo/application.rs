@@ -14,7 +14,7 @@ use super::template::{UNKNOWN_PARAMETER, has_placeholder, is_empty, is_unknown};
 use crate::content::{Chart, Release, merge_values};
 use crate::document::{Document, field_or_null, first_non_empty, unused_fields};
 use crate::files::{Files, Unreadable};
-use crate::gitops::source::{Repository, Source, Target, Unfollowed, last_step};
+use crate::gitops::source::{HAS_UNKNOWN_NAMESPACE, Repository, Source, Target, Unfollowed, last_step};
 
 /// The destination of an Application whose cluster is unknown. Its objects belong to every cluster.
 pub(crate) const EVERY_DESTINATION: &str = "*";
@@ -144,9 +144,6 @@ impl<'a> Application<'a> {
         for field in unused_fields(manifest, &APPLICATION_FIELDS) {
             partial.push(unapplied(&field));
         }
-        if is_unknown(string_at(manifest, "/spec/destination/namespace")) {
-            partial.push("its namespace has a parameter whose value is unknown".to_owned());
-        }
         Self {
             declaration,
             manifest,
@@ -218,12 +215,15 @@ impl<'a> Application<'a> {
         if has_placeholder(&source) {
             partial.push("its source has a parameter or template function whose value is unknown".to_owned());
         }
+        let namespace = string_at(self.manifest, "/spec/destination/namespace");
         if let Target::Chart(release) = &mut target {
+            if is_unknown(namespace) {
+                release.partial.push(HAS_UNKNOWN_NAMESPACE.to_owned());
+            }
             release.partial.append(&mut partial);
             release.inputs.splice(0..0, overrides);
         }
 
-        let namespace = string_at(self.manifest, "/spec/destination/namespace");
         let destination = first_non_empty([
             string_at(self.manifest, "/spec/destination/name"),
             string_at(self.manifest, "/spec/destination/server"),
@@ -352,6 +352,7 @@ impl<'a> Application<'a> {
         let helm = HelmSource {
             application: self.manifest,
             source: &reading.source,
+            is_partial: !reading.partial.is_empty() || reading.source.get("plugin").is_some_and(Value::is_object),
             repository: self.repository,
         };
         reading.unfollowed.extend(helm.configure(&mut release));

@@ -18,6 +18,8 @@ pub(super) struct HelmSource<'a> {
     pub(super) application: &'a Value,
     pub(super) source: &'a Value,
     pub(super) repository: &'a Repository<'a>,
+    /// Whether Argo CD may get other settings or files.
+    pub(super) is_partial: bool,
 }
 
 /// Why a file of a release isn't read.
@@ -35,7 +37,7 @@ impl HelmSource<'_> {
     pub(super) fn configure(&self, release: &mut Release) -> Vec<Unfollowed> {
         let budget = &self.repository.files.budget;
         let helm = field_or_null(self.source, "helm");
-        let missing = self.add_values_files(helm, release);
+        let mut missing = self.add_values_files(helm, release);
 
         match (field_or_null(helm, "valuesObject"), string_at(helm, "/values")) {
             (Value::Null, "") => {}
@@ -43,7 +45,7 @@ impl HelmSource<'_> {
             (object, _) => release.add_values(object, budget),
         }
         self.add_parameters(helm, release);
-        self.add_file_parameters(helm, release);
+        missing.extend(self.add_file_parameters(helm, release));
         for version in strings_at(helm, "/apiVersions") {
             release.add_flag(HelmFlag::ApiVersion(version.to_owned()), budget);
         }
@@ -102,13 +104,15 @@ impl HelmSource<'_> {
         }
     }
 
-    fn add_file_parameters(&self, helm: &Value, release: &mut Release) {
+    fn add_file_parameters(&self, helm: &Value, release: &mut Release) -> Vec<Unfollowed> {
         let files = self.repository.files;
+        let mut missing = Vec::new();
         for parameter in items_at(helm, "/fileParameters") {
             let name = string_at(parameter, "/name");
             let reference = string_at(parameter, "/path");
-            if let Ok(path) = self.find_file(reference, release)
-                && let Ok(file) = files.read(&path)
+            let found = self.find_file(reference, release);
+            if let Ok(path) = &found
+                && let Ok(file) = files.read(path)
             {
                 let setting = format!("{name}={}", file.source.text);
                 release.add_flag(HelmFlag::SetLiteral(setting), &files.budget);
@@ -117,7 +121,11 @@ impl HelmSource<'_> {
                 let why = format!("the file {reference} of the parameter {name} can't be read");
                 release.partial.push(why);
             }
+            if let Err(UnreadFile::Missing(why)) = found {
+                missing.push(why);
+            }
         }
+        missing
     }
 
     /// The place in the tree of the file `reference` of `release`.
@@ -154,7 +162,15 @@ impl HelmSource<'_> {
         };
         match repository.files.resolve(directory, path.trim_start_matches('/')) {
             Ok(found) => Ok(found),
-            Err(Unreadable::Missing) => Err(UnreadFile::Missing(paths::missing(source, reference.to_owned()))),
+            Err(Unreadable::Missing) => {
+                let is_certain = !self.is_partial && repository.certainly_lacks(directory, &path);
+                Err(UnreadFile::Missing(
+                    match paths::missing(source, reference.to_owned()) {
+                        Unfollowed::Missing(file) if is_certain => Unfollowed::MissingValues(file),
+                        why => why,
+                    },
+                ))
+            }
             Err(why) => Err(UnreadFile::Unreadable(why)),
         }
     }

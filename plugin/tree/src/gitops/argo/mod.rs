@@ -40,24 +40,25 @@ pub(crate) fn declared_paths(document: &Document) -> Vec<DeclaredPath> {
         for source in sources {
             for reference in strings_at(source, "/helm/valueFiles") {
                 if let Some((provider, path)) = paths::referenced_source(reference, sources) {
-                    found.push(declared_path(provider, path));
+                    found.push(declared_path(document, provider, path));
                 }
             }
         }
         if value.get("repoURL").is_some() {
             let patterns = items_at(value, "/directories").iter().chain(items_at(value, "/files"));
             for entry in patterns.chain([value]) {
-                found.push(declared_path(value, string_at(entry, "/path")));
+                found.push(declared_path(document, value, string_at(entry, "/path")));
             }
         }
     });
     found
 }
 
-fn declared_path(source: &Value, path: &str) -> DeclaredPath {
+fn declared_path(document: &Document, source: &Value, path: &str) -> DeclaredPath {
     DeclaredPath {
         source: string_at(source, "/repoURL").to_owned(),
         path: paths::literal_prefix(path),
+        file: document.file.path.clone().unwrap_or_default(),
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use gateway_documents::pointer::string_at;
 use serde_json::{Map, Value};
 
 use super::fields::{KUSTOMIZATION_FIELDS, unused_field_reasons};
@@ -28,7 +29,13 @@ pub(crate) fn is_kustomization(document: &Document) -> bool {
 
 /// Whether the files show that Flux reconciles the Kustomization `document` from the top of a main branch.
 pub(crate) fn reads_main_branch(document: &Document, repository: &Repository<'_>) -> bool {
-    let source = format!("GitRepository {}", document.string_at("/spec/sourceRef/name"));
+    let reference = document.value().pointer("/spec/sourceRef");
+    reference.is_some_and(|reference| names_main_branch(reference, document, repository))
+}
+
+/// The same for the source that `source_reference` in `document` names.
+pub(super) fn names_main_branch(source_reference: &Value, document: &Document, repository: &Repository<'_>) -> bool {
+    let source = format!("GitRepository {}", string_at(source_reference, "/name"));
     let is_main_branch = |definition: &&Document| {
         let reference = definition.value().pointer("/spec/ref").and_then(Value::as_object);
         let mut fields = reference.into_iter().flatten();
@@ -40,7 +47,7 @@ pub(crate) fn reads_main_branch(document: &Document, repository: &Repository<'_>
     let synced_refs = repository.flux.synced_refs_of(&source, document);
     let is_defined = !definitions.is_empty() || !synced_refs.is_empty();
 
-    document.string_at("/spec/sourceRef/kind") == "GitRepository"
+    string_at(source_reference, "/kind") == "GitRepository"
         && document.value().pointer("/spec/suspend") != Some(&Value::Bool(true))
         && repository.base_of(&source) == repository.base
         && is_defined

@@ -32,19 +32,27 @@ impl Place {
     ) -> Result<Self, Unfollowed> {
         let mut first_failure = None;
         for candidate in repository.flux.places(reference, path, referrer) {
-            match repository.find(&candidate.source(), &candidate.path) {
-                Ok(directory) => return Ok(Self::new(directory, candidate, referrer, repository)),
+            let source = candidate.source();
+            let base = repository.base_of_path(&source, &candidate.path, referrer);
+            match repository.find_below(base, &source, &candidate.path) {
+                Ok(directory) => return Ok(Self::new(directory, base, candidate, referrer, repository)),
                 Err(why) => first_failure = first_failure.or(Some(why)),
             }
         }
         Err(first_failure.unwrap_or_else(|| Unfollowed::Missing(path.to_owned())))
     }
 
-    fn new(directory: PathBuf, found: SourcePath, referrer: &Document, repository: &Repository<'_>) -> Self {
+    fn new(
+        directory: PathBuf,
+        base: &Path,
+        found: SourcePath,
+        referrer: &Document,
+        repository: &Repository<'_>,
+    ) -> Self {
         let source = found.source();
         let mut place = Self {
             directory,
-            base: repository.base_of(&source).to_path_buf(),
+            base: base.to_path_buf(),
             is_git: found.kind == "GitRepository",
             ignore_rules: String::new(),
             partial: found.partial.into_iter().chain(repository.doubt(&source)).collect(),

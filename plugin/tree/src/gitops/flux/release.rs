@@ -9,12 +9,13 @@ use serde_json::Value;
 
 use super::data::{data_entries, may_have_other_entries};
 use super::fields::{RELEASE_FIELDS, SOURCE_FIELDS, unused_field_reasons};
+use super::kustomization::names_main_branch;
 use super::place::Place;
 use crate::budget::RenderBudget;
 use crate::content::{Chart, Content, HelmFlag, Release, Unrendered};
 use crate::document::{Document, field_or_null, first_non_empty};
 use crate::files::{Files, Unreadable};
-use crate::gitops::source::{Repository, Source, Target, last_step};
+use crate::gitops::source::{Repository, Source, Target, has_unknown_file, last_step, missing_values_finding};
 
 /// The longest name that Helm accepts for a release.
 const MAX_NAME_LENGTH: usize = 53;
@@ -80,8 +81,8 @@ fn is_true(value: &Value, field: &str) -> bool {
 impl<'a> ReleaseReader<'a> {
     fn read(&self, repository: Option<&Repository<'_>>) -> (Release, Vec<Finding>) {
         let mut release = self.without_chart();
-        self.add_chart(&mut release, repository);
-        let findings = self.add_values(&mut release);
+        let mut findings = self.add_chart(&mut release, repository);
+        findings.extend(self.add_values(&mut release));
         self.add_doubts(&mut release);
         release.spend_copy(self.budget);
         (release, findings)
@@ -115,8 +116,8 @@ impl<'a> ReleaseReader<'a> {
             .find(string_at(reference, "/kind"), namespace, string_at(reference, "/name"))
     }
 
-    /// Sets the chart of `release`, and adds its values files.
-    fn add_chart(&self, release: &mut Release, repository: Option<&Repository<'_>>) {
+    /// Sets the chart of `release`, and adds its values files. Returns what Flux fails on.
+    fn add_chart(&self, release: &mut Release, repository: Option<&Repository<'_>>) -> Vec<Finding> {
         let mut referrer = self.document;
         let mut spec = referrer.value().pointer("/spec/chart/spec").unwrap_or(&Value::Null);
         let chart_reference = referrer.value().pointer("/spec/chartRef");
@@ -145,13 +146,21 @@ impl<'a> ReleaseReader<'a> {
             _ => published_chart("", first_non_empty([path, string_at(reference, "/name")]), ""),
         };
 
+        let mut findings = Vec::new();
         // A chart that isn't found in the tree counts as remote.
         if matches!(kind, "GitRepository" | "ExternalArtifact" | "Bucket")
             && let Some(repository) = repository
             && let Ok(place) = Place::find(reference, path, referrer, repository)
             && Files::is_chart(&place.directory)
         {
-            add_values_files(spec, &place, repository.files, release);
+            let is_certain = place.partial.is_empty()
+                && referrer.partial.is_none()
+                && names_main_branch(reference, referrer, repository);
+            for file in add_values_files(spec, &place, repository.files, release) {
+                if is_certain && repository.certainly_lacks(&place.base, file) && !has_unknown_file(referrer) {
+                    findings.push(missing_values_finding(referrer, file));
+                }
+            }
             release.chart.directory = Some(place.directory);
             release.partial.extend(place.partial);
         } else if strings_at(spec, "/valuesFiles").any(|file| file != "values.yaml") {
@@ -159,6 +168,7 @@ impl<'a> ReleaseReader<'a> {
                 .partial
                 .push("its `valuesFiles` are in a remote chart".to_owned());
         }
+        findings
     }
 
     /// Adds `valuesFrom` and `values` to `release`, and returns what Flux fails on.
@@ -279,18 +289,25 @@ impl<'a> ReleaseReader<'a> {
     }
 }
 
-/// Adds the `valuesFiles` of a chart's `spec` to `release`. They replace the chart's own values.
-fn add_values_files(spec: &Value, place: &Place, files: &Files, release: &mut Release) {
-    if items_at(spec, "/valuesFiles").is_empty() {
-        return;
+/// Adds the `valuesFiles` of a chart's `spec` to `release`, in place of the chart's own values. Returns those that Flux
+/// would miss.
+fn add_values_files<'s>(spec: &'s Value, place: &Place, files: &Files, release: &mut Release) -> Vec<&'s str> {
+    let mut missing = Vec::new();
+    if !items_at(spec, "/valuesFiles").is_empty() {
+        release.add_flag(HelmFlag::WithoutDefaults, &files.budget);
     }
-    release.add_flag(HelmFlag::WithoutDefaults, &files.budget);
     for reference in strings_at(spec, "/valuesFiles") {
         let path = files.resolve(&place.base, reference);
         match path.and_then(|path| release.add_values_file(files, &path)) {
             Ok(()) => {}
             Err(Unreadable::Missing) if is_true(spec, "ignoreMissingValuesFiles") => {}
-            Err(why) => release.note_unread_values(reference, &why),
+            Err(why) => {
+                release.note_unread_values(reference, &why);
+                if why == Unreadable::Missing {
+                    missing.push(reference);
+                }
+            }
         }
     }
+    missing
 }

@@ -1,5 +1,6 @@
 //! Decides whether the original of a kustomization fails: by the failure of its copy, or by what the copy lacks.
 
+use gateway_documents::pointer::string_at;
 use gateway_findings::report::{Finding, Severity};
 use serde_json::{Value, json};
 
@@ -19,6 +20,18 @@ fn is_about_routing(job: &KustomizeJob) -> bool {
 /// Whether kustomize prints `message` for a kustomization that it can't decode.
 fn is_decoding_error(message: &str) -> bool {
     message.contains("unknown field") || message.contains("cannot unmarshal")
+}
+
+/// `message` with a kind and name in place of the objects that kustomize appends as JSON.
+fn without_object_dump(message: String) -> String {
+    if let Some((text, objects)) = message.split_once("ID conflict: [")
+        && let Some(Ok(object)) = serde_json::Deserializer::from_str(objects).into_iter::<Value>().next()
+    {
+        let kind = string_at(&object, "/kind");
+        let name = string_at(&object, "/metadata/name");
+        return format!("{text}ID conflict: several objects become {kind} {name}");
+    }
+    message
 }
 
 impl Stage<'_> {
@@ -120,7 +133,10 @@ impl Stage<'_> {
                 job.is_partial = true;
                 format!("it needs a newer kustomize: {}", self.with_tree_paths(message, job))
             }
-            ToolError::Failed(message) => format!("kustomize fails: {}", self.with_tree_paths(message, job)),
+            ToolError::Failed(message) => format!(
+                "kustomize fails: {}",
+                self.with_tree_paths(without_object_dump(message), job)
+            ),
         };
 
         let why = defect.unwrap_or(why);
