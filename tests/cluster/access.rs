@@ -117,8 +117,8 @@ pub(crate) async fn namespace_user_sees_only_own_objects_and_cannot_install(
         .output(&["gateway", "trace", &url, "--gateway", &gateway, "--live"])
         .await?;
     ensure!(
-        sent.code == 3 && sent.out.is_empty(),
-        "a request to another namespace's route was sent: {}{}",
+        sent.code == 3 && sent.out.is_empty() && !sent.err.contains("home"),
+        "a request to another namespace's route was sent, or the refusal names it: {}{}",
         sent.out,
         sent.err
     );

@@ -434,7 +434,7 @@ fn route_line(route: &RouteCandidate, style: &Style) -> String {
 
     let mut line = match object {
         Some(object) => format!("{sign} {object}"),
-        None => format!("{sign} a Route you may not read"),
+        None => format!("{sign} {}", route.describe_without_object()),
     };
     if let Some(rule) = rule {
         line.push_str(&format!(", rule {rule}"));

@@ -157,6 +157,29 @@ pub struct RouteCandidate {
     pub why: String,
 }
 
+impl RouteCandidate {
+    /// The `matches` of a route whose object the caller may not read. Agents of all releases send it, so it never changes.
+    const HIDDEN_MATCH: &str = "a match that you are not allowed to read";
+
+    /// Removes what a caller may not see who may not read its object.
+    #[doc(hidden)]
+    pub fn hide(&mut self) {
+        self.object = None;
+        self.rule = None;
+        Self::HIDDEN_MATCH.clone_into(&mut self.matches);
+    }
+
+    /// What to call it if it has no object.
+    #[doc(hidden)]
+    pub fn describe_without_object(&self) -> &'static str {
+        if self.matches == Self::HIDDEN_MATCH {
+            "a Route you may not read"
+        } else {
+            "a route that a patch, an extension server or the agent adds"
+        }
+    }
+}
+
 /// What one HTTP filter does with a request.
 #[apply(output_struct!)]
 #[cfg_attr(feature = "schemas", schemars(rename = "Treatment"))]

@@ -81,7 +81,7 @@ async fn remove_unreadable_gateways(gateways: &mut Vec<String>, requester: &Requ
 async fn redact_causes(proxy: &mut ProxyRow, requester: &Requester) -> Result<(), Status> {
     for served in &mut proxy.types {
         let Some(blame) = &served.blame else { continue };
-        if requester.may_get(blame).await? {
+        if requester.may_read(blame).await? {
             continue;
         }
         let why = match served.state {

@@ -3,13 +3,15 @@
 
 use std::collections::BTreeSet;
 
-use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::query::ExplainKind;
 use gateway_findings::report::ReportedObject;
 use gateway_inspect::timeline::TimelineScope;
 use gateway_reports::facts::visibility::VisibleObjects;
+use gateway_resources::Resources;
 use tonic::Status;
 
-use super::{Requester, inspection, suggestions};
+use super::{Requester, inspection, names};
 
 /// What a response about the history may say.
 #[derive(Debug)]
@@ -28,9 +30,10 @@ pub async fn restrict(
     scope: &mut TimelineScope,
     owners: BTreeSet<ReportedObject>,
     requester: &Requester,
+    resources: &Resources,
 ) -> Result<HistoryVisibility, Status> {
     let named = scope.object().cloned();
-    let mut visible: Vec<ExplainQuery> = named.iter().filter_map(query_for).collect();
+    let mut visible: Vec<_> = named.iter().filter_map(query_for).collect();
     for owner in owners {
         if inspection::may_see_object(requester, &owner, named.as_ref()).await? {
             visible.extend(query_for(&owner));
@@ -46,23 +49,18 @@ pub async fn restrict(
         hidden.extend(inspection::omission_note(requester).await?);
     }
     Ok(HistoryVisibility {
-        nameable: suggestions::nameable(requester, &visible).await?,
+        nameable: names::nameable(requester, resources, &visible).await?,
         hidden,
     })
 }
 
-fn query_for(object: &ReportedObject) -> Option<ExplainQuery> {
-    Some(ExplainQuery {
-        kind: ExplainKind::parse(&object.kind)?,
-        key: object.object_key(),
-        all: false,
-    })
+fn query_for(object: &ReportedObject) -> Option<(ExplainKind, ObjectKey)> {
+    Some((ExplainKind::parse(&object.kind)?, object.object_key()))
 }
 
 #[cfg(test)]
 mod tests {
     use gateway_api::config::Config;
-    use gateway_api::kubernetes::metadata::ObjectKey;
     use gateway_evidence::history::{EventDetail, HistoryEvent, RecordedRequest, RuleHistory, TrafficHistory};
     use gateway_evidence::requests::RuleId;
     use gateway_inspect::timeline::{RowKind, TimelineQuery, timeline};
@@ -158,7 +156,7 @@ spec: {parentRefs: [{name: edge, namespace: infra}]}
         };
         let owners = scope.owners(&context, &history);
         let requester = Requester::with_permissions(allowed);
-        let visibility = restrict(&mut scope, owners, &requester).await.unwrap();
+        let visibility = restrict(&mut scope, owners, &requester, &resources).await.unwrap();
 
         let context = context.with_visibility(visibility.nameable);
         let query = TimelineQuery {

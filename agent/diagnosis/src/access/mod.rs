@@ -12,8 +12,8 @@ pub mod fleets;
 pub mod history;
 pub mod inspection;
 pub mod listing;
+pub mod names;
 pub mod previewing;
-pub mod suggestions;
 pub mod tracing;
 pub mod tunnel;
 
@@ -118,16 +118,16 @@ impl Requester {
         }
     }
 
-    /// Whether they may get an object that a response names.
+    /// Whether they may list or get `object`, so that a response may name it. See [`names`].
     ///
     /// # Errors
     /// `UNAVAILABLE` when the access review fails.
-    pub async fn may_get(&self, object: &ReportedObject) -> Result<bool, Status> {
+    pub async fn may_read(&self, object: &ReportedObject) -> Result<bool, Status> {
         let Some(kind) = ObjectKind::named(&object.kind) else {
             return Ok(false);
         };
-        self.may(&RbacPermission::on_object("get", kind, &object.namespace, &object.name))
-            .await
+        let get = RbacPermission::on_object("get", kind, &object.namespace, &object.name);
+        self.may_see(&get, true).await
     }
 
     /// Whether an object may appear in a list for them: they may list it, or their request names it (`is_named`) and

@@ -2,6 +2,7 @@
 //! same. Effects on other objects are only shown if the caller may read those.
 
 use gateway_api::any_object::AnyObject;
+use gateway_api::kinds::ObjectKind;
 use gateway_preview::access::{AccessChange, AccessEffect};
 use gateway_preview::report::{Preview, RequestChange};
 use gateway_trace::request::Request;
@@ -39,6 +40,13 @@ pub async fn redact(mut preview: Preview, requester: &Requester) -> Result<Previ
         return Ok(preview);
     }
     remove_unreadable_objects(&mut preview, requester).await?;
+    // This condition lists Routes of any namespace. A finding names the one that takes precedence, if it may.
+    let all_routes = RbacPermission::on_object("list", ObjectKind::HttpRoute, "", "");
+    for change in &mut preview.statuses {
+        if change.condition == "RouteRulesOverlap" && !requester.may(&all_routes).await? {
+            change.message.clear();
+        }
+    }
     for change in &mut preview.requests {
         redact_request_change(change, requester).await?;
     }
@@ -62,12 +70,12 @@ pub async fn redact(mut preview: Preview, requester: &Requester) -> Result<Previ
 async fn remove_unreadable_objects(preview: &mut Preview, requester: &Requester) -> Result<(), Status> {
     let count_before = preview.findings.len() + preview.statuses.len();
     for judged in std::mem::take(&mut preview.findings) {
-        if requester.may_get(&judged.finding.object).await? {
+        if requester.may_read(&judged.finding.object).await? {
             preview.findings.push(judged);
         }
     }
     for change in std::mem::take(&mut preview.statuses) {
-        if requester.may_get(&change.object).await? {
+        if requester.may_read(&change.object).await? {
             preview.statuses.push(change);
         }
     }
@@ -82,7 +90,7 @@ async fn remove_unreadable_objects(preview: &mut Preview, requester: &Requester)
 /// Hides the Routes and the Gateway of a request whose result changes, unless `requester` may get them.
 async fn redact_request_change(change: &mut RequestChange, requester: &Requester) -> Result<(), Status> {
     if let Some(route) = &change.made_from
-        && !requester.may_get(route).await?
+        && !requester.may_read(route).await?
     {
         // The request would reveal that Route's matches. Whether its result gets worse is still reported.
         change.made_from = None;
@@ -100,7 +108,7 @@ async fn redact_request_change(change: &mut RequestChange, requester: &Requester
 
     for outcome in [&mut change.before, &mut change.after] {
         if let Some(route) = &outcome.route
-            && !requester.may_get(route).await?
+            && !requester.may_read(route).await?
         {
             outcome.route = None;
             outcome.rule = None;
@@ -111,7 +119,7 @@ async fn redact_request_change(change: &mut RequestChange, requester: &Requester
 
     // Reading a Route is enough to see the name of its Gateway, since the Route names it.
     let has_own_route = change.made_from.is_some() && (change.before.route.is_some() || change.after.route.is_some());
-    if !requester.may_get(&change.gateway).await? {
+    if !requester.may_read(&change.gateway).await? {
         change.gateway.generation = None;
         change.gateway.origin = None;
         if !has_own_route {
@@ -126,7 +134,7 @@ async fn redact_request_change(change: &mut RequestChange, requester: &Requester
 /// Hides the objects in a change of protection that `requester` may not get.
 async fn redact_access_change(change: &mut AccessChange, requester: &Requester) -> Result<(), Status> {
     if let Some(route) = &change.route
-        && !requester.may_get(route).await?
+        && !requester.may_read(route).await?
     {
         // The effect is still reported, so that a fix which has it can be refused.
         change.route = None;
@@ -136,7 +144,7 @@ async fn redact_access_change(change: &mut AccessChange, requester: &Requester) 
         }
     }
     for object in std::mem::take(&mut change.through) {
-        if requester.may_get(&object).await? {
+        if requester.may_read(&object).await? {
             change.through.push(object);
         }
     }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use gateway_api::kinds::ObjectKind;
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{ReportedObject, Severity};
 use gateway_trace::AmbiguousGateway;
@@ -25,6 +26,7 @@ pub async fn redact(mut trace: Trace, requester: &Requester) -> Result<Trace, St
     if matches!(requester, Requester::Anonymous { .. }) {
         return Ok(trace);
     }
+    let sees_added_route = may_read_added_route(&trace, requester).await?;
     redact_considered_routes(&mut trace, requester).await?;
     redact_filter_policies(&mut trace, requester).await?;
 
@@ -32,9 +34,9 @@ pub async fn redact(mut trace: Trace, requester: &Requester) -> Result<Trace, St
         hide_other_gateways(&mut trace);
     }
 
-    let sees_winner = trace.winner().is_some_and(|route| route.object.is_some());
+    let sees_winner = sees_added_route || trace.winner().is_some_and(|route| route.object.is_some());
     if let Some(gateway) = &trace.gateway
-        && !requester.may_get(gateway).await?
+        && !requester.may_read(gateway).await?
     {
         hide_listener_findings(&mut trace);
         if !sees_winner {
@@ -49,21 +51,28 @@ pub async fn redact(mut trace: Trace, requester: &Requester) -> Result<Trace, St
     Ok(trace)
 }
 
+/// Whether the matching route comes from no Route, and `requester` may read the Gateway and the patches that may add it.
+async fn may_read_added_route(trace: &Trace, requester: &Requester) -> Result<bool, Status> {
+    let (Some(winner), Some(gateway)) = (trace.winner(), &trace.gateway) else {
+        return Ok(false);
+    };
+    let patches = RbacPermission::on_object("list", ObjectKind::EnvoyPatchPolicy, &gateway.namespace, "");
+    Ok(winner.object.is_none() && requester.may_read(gateway).await? && requester.may(&patches).await?)
+}
+
 /// Hides the names and the matches of the Routes that `requester` may not get.
 async fn redact_considered_routes(trace: &mut Trace, requester: &Requester) -> Result<(), Status> {
     // A Route is listed once for each match, and is reviewed only once.
     let mut reviewed: BTreeMap<ReportedObject, bool> = BTreeMap::new();
     for route in &mut trace.considered {
         let Some(object) = &route.object else { continue };
-        let may_get = match reviewed.get(object) {
-            Some(may_get) => *may_get,
-            None => requester.may_get(object).await?,
+        let may_read = match reviewed.get(object) {
+            Some(may_read) => *may_read,
+            None => requester.may_read(object).await?,
         };
-        reviewed.insert(object.clone(), may_get);
-        if !may_get {
-            route.object = None;
-            route.rule = None;
-            route.matches = "a match that you are not allowed to read".to_owned();
+        reviewed.insert(object.clone(), may_read);
+        if !may_read {
+            route.hide();
         }
     }
     Ok(())
@@ -73,7 +82,7 @@ async fn redact_considered_routes(trace: &mut Trace, requester: &Requester) -> R
 async fn redact_filter_policies(trace: &mut Trace, requester: &Requester) -> Result<(), Status> {
     for filter in &mut trace.filters {
         if let Some(policy) = &filter.policy
-            && !requester.may_get(policy).await?
+            && !requester.may_read(policy).await?
         {
             filter.policy = None;
         }
@@ -156,7 +165,7 @@ async fn redact_access_log_entries(trace: &mut Trace, requester: &Requester) -> 
     for observed in &mut trace.live {
         let Some(log) = &observed.log else { continue };
         let is_visible = match &log.object {
-            Some(object) => requester.may_get(object).await?,
+            Some(object) => requester.may_read(object).await?,
             None => log.cluster.is_none(),
         };
         if !is_visible {
@@ -207,9 +216,15 @@ pub async fn may_send(trace: &Trace, requester: &Requester) -> Result<(), Status
     for object in objects {
         let object = object.ok_or_else(nothing_to_check)?;
         let kind = ExplainKind::parse(&object.kind).ok_or_else(nothing_to_check)?;
-        requester
-            .require(&permission_on(kind, &object.namespace, &object.name))
-            .await?;
+        let permission = permission_on(kind, &object.namespace, &object.name);
+        if !requester.may(&permission).await? && !requester.may_read(object).await? {
+            let verb = permission.verb;
+            let what = if kind.route().is_some() { "Route" } else { "Gateway" };
+            return Err(Status::permission_denied(format!(
+                "you are not allowed to {verb} the {what} that this request matches"
+            )));
+        }
+        requester.require(&permission).await?;
     }
     Ok(())
 }
@@ -241,7 +256,7 @@ pub async fn ambiguous_gateway_error(
     let mut names = Vec::new();
     for gateway in gateways {
         let get = RbacPermission::get(ExplainKind::Gateway, &gateway.namespace, &gateway.name);
-        if requester.may(&get).await? {
+        if requester.may_see(&get, true).await? {
             names.push(gateway.to_string());
         }
     }
@@ -379,6 +394,36 @@ mod tests {
             !json.contains("vault") && !json.contains("10.0.0.9") && json.contains("another Route"),
             "{json}"
         );
+    }
+
+    #[tokio::test]
+    async fn refused_live_trace_names_the_route_only_to_a_user_who_may_read_it() {
+        let mut trace = sample_trace();
+        trace.request.method = "DELETE".to_owned();
+        for (allowed, is_named) in [
+            (&[][..], false),
+            (&["list httproutes.gateway.networking.k8s.io in namespace shop"], true),
+        ] {
+            let refusal = may_send(&trace, &Requester::with_permissions(allowed))
+                .await
+                .unwrap_err();
+            for name in ["cart", "shop"] {
+                assert_eq!(refusal.message().contains(name), is_named, "{refusal}");
+            }
+            assert_eq!(redacted_json(allowed).await.contains("cart"), is_named);
+        }
+    }
+
+    #[tokio::test]
+    async fn route_that_a_patch_adds_is_not_hidden_from_an_administrator() {
+        let mut trace = sample_trace();
+        trace.considered.last_mut().unwrap().object = None;
+        for is_allowed in [true, false] {
+            let redacted = redact(trace.clone(), &Requester::allowed_if(move |_| is_allowed))
+                .await
+                .unwrap();
+            assert_eq!(redacted.backends.is_empty(), !is_allowed);
+        }
     }
 
     #[tokio::test]

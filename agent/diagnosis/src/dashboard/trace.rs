@@ -190,7 +190,7 @@ fn considered_route(route: &RouteCandidate) -> Markup {
     } = route;
     html! {
         @if *taken { (badge("serving", "✓", "selected")) ": " } @else if *unsure { (badge("unknown", "?", "may match")) ": " }
-        @if let Some(object) = object { (object_link(object)) } @else { "a Route you are not allowed to read" }
+        @if let Some(object) = object { (object_link(object)) } @else { (route.describe_without_object()) }
         @if let Some(rule) = rule { ", rule " (rule) }
         ": " (matches)
         @if !why.is_empty() { " " span.faint { "(" (why) ")" } }

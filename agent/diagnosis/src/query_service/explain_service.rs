@@ -13,7 +13,7 @@ use gateway_api::envoy_gateway::EnvoyGateway;
 use gateway_api::envoy_gateway::extension::GroupVersionKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::live::LiveEvidence;
-use gateway_findings::extension_kind::{EXTENSION, parse_type_and_name};
+use gateway_findings::extension_kind::parse_type_and_name;
 use gateway_findings::query::{ExplainKind, ExplainQuery};
 use gateway_findings::report::{API_VERSION, ReportedObject};
 use gateway_graph::{Graph, ReadableObjects, Selection, graph};
@@ -42,7 +42,7 @@ use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
 use crate::access::authorization::RbacPermission;
-use crate::access::{Access, Requester, fleets, listing, suggestions, tracing};
+use crate::access::{Access, Requester, fleets, listing, names, tracing};
 use crate::evidence::EvidenceSources;
 use crate::evidence::live::ProbeClient;
 use crate::evidence::write_time::WriteTimeSource;
@@ -203,7 +203,7 @@ impl ExplainService {
         {
             routes.extend(kind_and_key(route));
         }
-        let nameable = suggestions::nameable(requester, &queries_for(&routes)).await?;
+        let nameable = names::nameable(requester, &translated.outcome.resources, &routes).await?;
         let mut concern = evidence_scope(&translated, routes.clone());
         if !prediction.fleet.is_empty() {
             concern
@@ -308,7 +308,6 @@ impl Agent for ExplainService {
                 .require(&RbacPermission::get(*kind, &key.namespace, &key.name))
                 .await?;
         }
-        let nameable = suggestions::nameable(&requester, &questions).await?;
 
         // An empty reason says that the translation is current.
         let mut behind = None;
@@ -323,6 +322,7 @@ impl Agent for ExplainService {
             .iter()
             .map(|question| (question.kind, question.key.clone()))
             .collect();
+        let nameable = names::nameable(&requester, &translated.outcome.resources, &objects).await?;
         let reports = self.respond_for(&objects, translated, concern, nameable, move |context| {
             let reports = questions.iter().map(|question| json(&explain(question, context)));
             reports.collect::<Result<_, _>>()
@@ -346,7 +346,7 @@ impl Agent for ExplainService {
         let translated = self.translated().await?;
         let objects = with_explain_context(&translated, |context| concern::objects(context, &filter));
         let objects = listing::readable(objects, &filter, &requester).await?;
-        let nameable = nameable_in_rows(&requester, &objects).await?;
+        let nameable = names::nameable(&requester, &translated.outcome.resources, &objects).await?;
         let mut concern = evidence_scope(&translated, objects.iter().cloned());
         if at_once {
             skip_proxy_queries(&mut concern);
@@ -388,8 +388,10 @@ impl Agent for ExplainService {
         let hidden = listing::omission_notes(&filter, &self.extensions, &requester).await?;
 
         let selection = with_explain_context(&translated, |context| Selection::new(context, &filter, readable));
-        let concern = evidence_scope(&translated, selection.objects());
-        let graph = self.respond(translated, concern, VisibleObjects::Everything, move |context| {
+        let selected: Vec<_> = selection.objects().collect();
+        let nameable = names::nameable(&requester, &translated.outcome.resources, &selected).await?;
+        let concern = evidence_scope(&translated, selected);
+        let graph = self.respond(translated, concern, nameable, move |context| {
             Ok(graph(context, &selection, limit))
         });
         let graph = Graph { hidden, ..graph.await? };
@@ -638,31 +640,6 @@ fn predict_without_addresses(context: &ExplainContext<'_>, query: &TraceQuery) -
 fn kind_and_key(object: &ReportedObject) -> Option<(ExplainKind, ObjectKey)> {
     let kind = ExplainKind::parse(&object.kind)?;
     Some((kind, ObjectKey::new(&object.namespace, &object.name)))
-}
-
-fn queries_for(objects: &[(ExplainKind, ObjectKey)]) -> Vec<ExplainQuery> {
-    objects
-        .iter()
-        .map(|(kind, key)| ExplainQuery {
-            kind: *kind,
-            key: key.clone(),
-            all: false,
-        })
-        .collect()
-}
-
-/// The objects that the status rows of `objects` may name for `requester`. Only the row of a referenced object, or of an
-/// extension server kind, names others: those that refer to it.
-async fn nameable_in_rows(
-    requester: &Requester,
-    objects: &[(ExplainKind, ObjectKey)],
-) -> Result<VisibleObjects, Status> {
-    let mut referenced = queries_for(objects);
-    referenced.retain(|query| matches!(query.kind, ExplainKind::Used(_)) || query.kind == EXTENSION);
-    if referenced.is_empty() {
-        return Ok(VisibleObjects::Everything);
-    }
-    suggestions::nameable(requester, &referenced).await
 }
 
 /// The resource types with these URLs; all types if there are none.

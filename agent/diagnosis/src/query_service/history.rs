@@ -57,7 +57,7 @@ impl ExplainService {
         let (history, gaps) = self.evidence.history(&requests).await;
         let history = history.ok_or_else(no_history)?;
         let owners = with_explain_context(&translated, |context| scope.owners(context, &history));
-        let visibility = access::restrict(&mut scope, owners, &requester).await?;
+        let visibility = access::restrict(&mut scope, owners, &requester, &translated.outcome.resources).await?;
 
         let query = TimelineQuery { seconds, by, steps };
         let live = LiveEvidence {
@@ -123,7 +123,7 @@ impl ExplainService {
                 None => ObservationState::default(),
             };
             let owners = with_explain_context(&translated, |context| scope.owners(context, history));
-            let visibility = access::restrict(&mut scope, owners, &requester).await?;
+            let visibility = access::restrict(&mut scope, owners, &requester, &translated.outcome.resources).await?;
             let gaps = live.request_gaps.clone();
             let build = move |context: &ExplainContext<'_>, history: &TrafficHistory| {
                 let observation = observe(context, &scope, history, &gaps, query, &mut state);

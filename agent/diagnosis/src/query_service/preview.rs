@@ -8,16 +8,17 @@ use gateway_agent_provider::kube::unread_secrets;
 use gateway_api::any_object::AnyObject;
 use gateway_api::config::Config;
 use gateway_api::kinds::ObjectKind;
-use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_findings::query::ExplainKind;
 use gateway_preview::preview_with;
 use gateway_preview::report::Preview;
+use gateway_reports::facts::visibility::VisibleObjects;
 use gateway_resources::decode;
 use kube::Client;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 use tonic::Status;
 
-use crate::access::{Requester, previewing, suggestions};
+use crate::access::{Requester, names, previewing};
 use crate::query_service::preview_limits;
 
 /// Makes previews, one at a time: each may need a full translation.
@@ -63,7 +64,7 @@ impl Previewer {
             .map(|object| decode_object(object))
             .collect::<Result<Vec<_>, _>>()?;
         previewing::may_apply(&objects, requester).await?;
-        let nameable = suggestions::nameable(requester, &queries_for(&objects)).await?;
+        let nameable = nameable_after(&objects, translated, requester).await?;
 
         let mut before = translated.outcome.resources.clone();
         if let Some(client) = &self.client {
@@ -96,19 +97,21 @@ impl Previewer {
     }
 }
 
-/// A query for each of the `objects` whose kind can be explained.
-fn queries_for(objects: &[AnyObject]) -> Vec<ExplainQuery> {
-    let mut queries = Vec::new();
+/// What the preview of `objects` may name.
+async fn nameable_after(
+    objects: &[AnyObject],
+    translated: &PublishedTranslation,
+    requester: &Requester,
+) -> Result<VisibleObjects, Status> {
+    let mut resources = translated.outcome.resources.clone();
+    let mut applied = Vec::new();
     for object in objects {
         if let Some(kind) = ExplainKind::of(object.row()) {
-            queries.push(ExplainQuery {
-                kind,
-                key: object.key(),
-                all: true,
-            });
+            applied.push((kind, object.key()));
+            resources.insert(object.clone());
         }
     }
-    queries
+    names::nameable(requester, &resources, &applied).await
 }
 
 /// Decodes one object.

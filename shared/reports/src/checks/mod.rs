@@ -20,6 +20,7 @@ mod unreachable;
 use std::collections::BTreeMap;
 
 use gateway_api::raw_object::{RawKind, RawObject};
+use gateway_findings::fix::Action;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
@@ -113,10 +114,20 @@ fn setting_problems_by_object(context: &ExplainContext<'_>) -> BTreeMap<Reported
             let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
                 continue;
             };
+            let mut problems = Vec::new();
             for rule in ServedRule::at_parent(context, route, parent) {
-                add_new_problems(&mut by_object, setting_problems(&rule, ir_key));
+                problems.extend(setting_problems(&rule, ir_key));
             }
-            add_new_problems(&mut by_object, ports::container_port(context, route, parent));
+            problems.extend(ports::container_port(context, route, parent));
+            if !context.may_name(route.kind.object_kind(), &route.key) {
+                // The policy of a shared Gateway applies to the Routes of all namespaces, and a patch would quote this one.
+                for problem in &mut problems {
+                    problem.fix.retain(
+                        |fix| !matches!(&fix.action, Some(Action::Patch(patch)) if patch.kind == route.kind.kind()),
+                    );
+                }
+            }
+            add_new_problems(&mut by_object, problems);
         }
     }
     by_object

@@ -251,7 +251,10 @@ pub(super) fn chosen_client_address(rule: &ServedRule<'_>, ir_key: &str) -> Opti
     let listener = http_listener(rule.context, ir_key, &rule.listener.ir_name)?;
     let SpoofableAddress { path, why, fix } = spoofable_address(listener)?;
     let setting = rule.setting(ClientTrafficPolicy, path)?;
-    let cause = format!("{why}, and bypass {protection} of {}", rule.subject());
+    let cause = format!(
+        "{why}, and bypass {protection} of {}",
+        rule.context.route_name(&rule.subject())
+    );
     Some(
         CLIENT_CHOOSES_ADDRESS
             .problem(setting.object, cause)

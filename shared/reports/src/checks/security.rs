@@ -165,7 +165,7 @@ fn unrouted_preflight(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFe
     let matches = rule.field("matches")?;
     let cause = format!(
         "browsers can't call {} from another origin: its rule {} matches {method} only, so the preflight (OPTIONS) gets no CORS headers",
-        rule.subject(),
+        rule.context.route_name(&rule.subject()),
         rule.index
     );
     let problem = PREFLIGHT_NOT_ROUTED

@@ -232,6 +232,15 @@ impl<'a> ExplainContext<'a> {
         ObjectKind::named(&object.kind).is_some_and(|kind| self.may_name(kind, &object.object_key()))
     }
 
+    /// `HTTPRoute shop/cart`, or words without the name if a report may not name `route`.
+    pub(crate) fn route_name(&self, route: &ReportedObject) -> String {
+        if self.may_name_object(route) {
+            route.to_string()
+        } else {
+            "a Route that you may not list".to_owned()
+        }
+    }
+
     /// The names of the objects of `kind` in `namespace` that suggestions may name.
     pub(crate) fn names_in(&self, kind: &str, namespace: &str) -> Vec<String> {
         let Some(known) = ObjectKind::named(kind) else {

@@ -76,7 +76,7 @@ pub(crate) fn problems(
         let subject = context.subject(route.kind.kind(), &route.key);
         let mut problem = Problem {
             severity,
-            ..shadowed_problem(subject, route.kind.is_http(), winner, shadowed)
+            ..shadowed_problem(context, subject, route.kind.is_http(), winner, shadowed)
         };
         if let Winner::Route(kind, key) = winner {
             problem.refers_to = Some(Referent::new(kind, key));
@@ -129,7 +129,13 @@ fn shadowed_matches(
 }
 
 /// The problem for the rules or server names of the Route `subject` that are `shadowed` by one `winner`.
-fn shadowed_problem(subject: ReportedObject, is_http: bool, winner: &Winner, shadowed: &BTreeSet<String>) -> Problem {
+fn shadowed_problem(
+    context: &ExplainContext<'_>,
+    subject: ReportedObject,
+    is_http: bool,
+    winner: &Winner,
+    shadowed: &BTreeSet<String>,
+) -> Problem {
     let first = shadowed.first().cloned().unwrap_or_default();
     let shadowed = list(shadowed, "and");
     match winner {
@@ -139,7 +145,7 @@ fn shadowed_problem(subject: ReportedObject, is_http: bool, winner: &Winner, sha
             catalogue::SHADOWED.problem(subject, cause).at(first).fix(fix)
         }
         Winner::Route(kind, key) if is_http => {
-            let other = format!("{kind} {key}");
+            let other = context.route_name(&context.subject(kind, key));
             let cause =
                 format!("{other} has the same match and takes precedence: it gets every request for {shadowed}");
             catalogue::SHADOWED
@@ -148,7 +154,7 @@ fn shadowed_problem(subject: ReportedObject, is_http: bool, winner: &Winner, sha
                 .fix(catalogue::SHADOWED.fix)
         }
         Winner::Route(kind, key) => {
-            let other = format!("{kind} {key}");
+            let other = context.route_name(&context.subject(kind, key));
             let cause = format!("{other} already uses {shadowed}, which can serve only one Route");
             let fix = format!("give {subject} its own listener, or remove {other}");
             catalogue::SHADOWED
