@@ -2,6 +2,7 @@
 
 pub mod archive;
 pub(crate) mod contents;
+mod rejections;
 pub mod support_bundle;
 mod unpacking;
 

@@ -45,6 +45,7 @@ use serde_json::Value;
 
 use super::archive::{self, BundleFiles};
 use super::contents::as_redacted;
+use super::rejections::RecordedRejections;
 use super::{
     BOOTSTRAPS, CONFIGURATION, GRAPH, LEVELS, LOADED_RESOURCES, LOGS, METADATA, OBJECTS, PROXIES, REPORTS,
     SERVED_RESOURCES, STATUS, TRAFFIC, VERSION,
@@ -73,6 +74,8 @@ pub struct SupportBundle {
     resources: Resources,
     /// The result of translating them, computed on first use.
     outcome: OnceCell<PipelineOutput>,
+    /// What Envoy had rejected, read on first use.
+    rejections: OnceCell<Result<RecordedRejections, Failure>>,
     /// The regular expressions that earlier traces have compiled.
     expressions: RefCell<ExpressionCache>,
 }
@@ -115,6 +118,7 @@ impl SupportBundle {
             configuration,
             resources: Resources::default(),
             outcome: OnceCell::new(),
+            rejections: OnceCell::new(),
             expressions: RefCell::default(),
         };
         bundle.resources = bundle.read_objects()?;
@@ -158,14 +162,28 @@ impl SupportBundle {
         Ok(resources)
     }
 
+    fn rejections(&self) -> Result<&RecordedRejections, Failure> {
+        let read = self.rejections.get_or_init(|| {
+            let reports: Vec<Report> = self.document(REPORTS)?.unwrap_or_default();
+            Ok(RecordedRejections::of(&reports))
+        });
+        read.as_ref().map_err(Failure::clone)
+    }
+
+    /// The translation that the agent served.
     fn outcome(&self) -> &PipelineOutput {
         self.outcome.get_or_init(|| {
-            pipeline::run(
-                &self.resources,
-                &self.configuration.settings,
-                &mut pipeline::Cache::default(),
-            )
+            let mut resources = self.resources.clone();
+            // `explain` and `trace` fail if the reports are damaged.
+            if let Ok(rejections) = self.rejections() {
+                rejections.mark(&mut resources);
+            }
+            self.translate(&resources)
         })
+    }
+
+    fn translate(&self, resources: &Resources) -> PipelineOutput {
+        pipeline::run(resources, &self.configuration.settings, &mut pipeline::Cache::default())
     }
 
     /// The translation result, or an error if the archive has no objects, for queries that need them.
@@ -211,10 +229,10 @@ impl SupportBundle {
         Ok(fleets)
     }
 
-    /// The archive's configuration, and the result of translating its objects.
+    /// The archive's configuration, and the result of translating its objects as they are written, without a quarantine.
     pub fn translated(self) -> (Configuration, PipelineOutput) {
-        self.outcome();
-        (self.configuration, self.outcome.into_inner().unwrap_or_default())
+        let outcome = self.translate(&self.resources);
+        (self.configuration, outcome)
     }
 
     /// Builds the filter for a list request.
@@ -390,6 +408,9 @@ impl Queries for SupportBundle {
                     .redacted
                     .push(format!("redaction changes the status of {object}"));
             }
+        }
+        if let Some(why) = self.rejections()?.why_outdated(&traced) {
+            traced.unknown = Some(why);
         }
         Ok(traced)
     }

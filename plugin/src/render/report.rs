@@ -324,7 +324,9 @@ impl Page<'_> {
         self.text.push('\n');
         self.push_line(&format!("{} {}", policy.kind, policy_name(policy)));
 
-        let targets = if self.wide {
+        let targets = if covers.is_empty() {
+            "nothing, because its patches are not applied".to_owned()
+        } else if self.wide {
             covers.join(", ")
         } else {
             list(covers, "and")

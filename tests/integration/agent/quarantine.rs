@@ -39,7 +39,7 @@ fn count(received: &ReceivedResources, value: &str) -> usize {
 }
 
 /// Waits until the agent has the ACKs for all that it sent. Only then does it know a good configuration.
-async fn expect_acknowledged(agent: &Agent) {
+pub(super) async fn expect_acknowledged(agent: &Agent) {
     wait::until("the ACKs", async || {
         let nodes = agent.ledger().read();
         let mut deliveries = nodes.iter().flat_map(|node| node.types.values());

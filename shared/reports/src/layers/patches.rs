@@ -33,6 +33,22 @@ pub(crate) fn add_unapplied(
     }
 }
 
+/// Whether `policy` is an EnvoyPatchPolicy whose patches aren't applied.
+pub(crate) fn is_unapplied_patch(context: &ExplainContext<'_>, policy: &RawId) -> bool {
+    let outcome = context.outcome;
+    for (ir_key, fleet) in &outcome.translation.fleets {
+        if let Some(decision) = patch_decisions(fleet).find(|decision| decision.policy == *policy) {
+            let results = outcome.snapshots.get(ir_key).map(|snapshot| &*snapshot.patched);
+            return is_unapplied(
+                context,
+                policy,
+                patch_fault(decision, results.unwrap_or_default()).is_some(),
+            );
+        }
+    }
+    false
+}
+
 /// The problem for `policy`, unless it is applied. It omits the `fault`, which may quote a policy that the caller may
 /// not read.
 fn problem(context: &ExplainContext<'_>, policy: &RawId, fault: Option<&Diagnostic>) -> Option<Problem> {

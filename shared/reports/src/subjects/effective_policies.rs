@@ -19,6 +19,7 @@ use gateway_translate::policies::attachment::spec::INVALID;
 use serde_json::Value;
 
 use crate::facts::ExplainContext;
+use crate::layers::patches::is_unapplied_patch;
 
 /// Fields that control where a policy applies rather than its settings.
 const ATTACHMENT_FIELDS: [&str; 4] = ["targetRef", "targetRefs", "targetSelectors", "mergeType"];
@@ -342,9 +343,12 @@ fn holds_target(decision: &PolicyDecision) -> bool {
 fn effective_policy(
     context: &ExplainContext<'_>,
     applied: AppliedPolicy<'_>,
-    places: BTreeSet<String>,
+    mut places: BTreeSet<String>,
     may_read: impl Fn(&RawId) -> bool,
 ) -> EffectivePolicy {
+    if applied.policy.kind == RawKind::EnvoyPatchPolicy && is_unapplied_patch(context, applied.policy) {
+        places.clear();
+    }
     let settings = effective_settings(context, &applied, &may_read);
     let subject = |id: &RawId| {
         let kind = ExplainKind::Raw(id.kind);

@@ -1,0 +1,95 @@
+//! What Envoy had rejected when a bundle was made. Only the recorded reports show it, and not the objects.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use gateway_api::any_object::AnyObject;
+use gateway_api::kubernetes::metadata::{AdmissionError, ObjectKey};
+use gateway_findings::catalogue::{REJECTED, SNAPSHOT_HELD_BACK, has_code};
+use gateway_findings::report::{LayerName, Report};
+use gateway_resources::Resources;
+use gateway_trace::report::Trace;
+
+/// How the agents of all releases begin the error of a quarantined object. A bundle has no other record of it.
+const QUARANTINE_MESSAGE: &str = "rejected by Envoy: ";
+
+/// The rejections in a bundle, by the kind and key of their objects.
+#[derive(Default)]
+pub(super) struct RecordedRejections {
+    quarantined: BTreeMap<(String, ObjectKey), AdmissionError>,
+    /// The objects that were served with an earlier configuration, each with the cause and its code.
+    outdated: BTreeMap<(String, ObjectKey), String>,
+}
+
+impl RecordedRejections {
+    pub(super) fn of(reports: &[Report]) -> Self {
+        let mut rejections = Self::default();
+        for report in reports {
+            let id = (report.object.kind.clone(), report.object.object_key());
+            let mut findings = report.layers.iter().flat_map(|layer| &layer.findings);
+            if let Some(finding) = findings.find(|finding| has_code(finding, &[SNAPSHOT_HELD_BACK, REJECTED])) {
+                rejections
+                    .outdated
+                    .insert(id.clone(), format!("{} ({})", finding.cause, finding.code));
+            }
+            if let Some(error) = quarantine_error(report) {
+                rejections.quarantined.insert(id, error);
+            }
+        }
+        rejections
+    }
+
+    /// Marks the quarantined Routes and policies, as the agent does before it translates them.
+    pub(super) fn mark(&self, resources: &mut Resources) {
+        for ((kind, key), error) in &self.quarantined {
+            let Some(mut object) = resources.get(kind, key) else {
+                continue;
+            };
+            let refused = Some(Box::new(error.clone()));
+            match &mut object {
+                AnyObject::HttpRoute(route) => Arc::make_mut(route).metadata.refused = refused,
+                AnyObject::GrpcRoute(route) => Arc::make_mut(route).metadata.refused = refused,
+                AnyObject::TlsRoute(route) => Arc::make_mut(route).metadata.refused = refused,
+                AnyObject::TcpRoute(route) => Arc::make_mut(route).metadata.refused = refused,
+                AnyObject::UdpRoute(route) => Arc::make_mut(route).metadata.refused = refused,
+                AnyObject::Raw(policy) => Arc::make_mut(policy).refusals.push(error.clone()),
+                _ => continue,
+            }
+            resources.insert(object);
+        }
+    }
+
+    /// Why the proxies may not have had the configuration that `trace` passes.
+    pub(super) fn why_outdated(&self, trace: &Trace) -> Option<String> {
+        let route = trace.winner().and_then(|winner| winner.object.as_ref());
+        let object = route.or(trace.gateway.as_ref())?;
+        let cause = self.outdated.get(&(object.kind.clone(), object.object_key()))?;
+        Some(format!(
+            "the proxies had an earlier configuration, which the bundle lacks: {cause}"
+        ))
+    }
+}
+
+/// The error with which the object of `report` was quarantined.
+fn quarantine_error(report: &Report) -> Option<AdmissionError> {
+    let mut errors = Vec::new();
+    let translated = report.layers.iter().filter(|layer| layer.name <= LayerName::Ir);
+    for finding in translated.flat_map(|layer| &layer.findings) {
+        if finding.object.kind == report.object.kind
+            && finding.object.key() == report.object.key()
+            && let Some((_, nack)) = finding.cause.split_once(QUARANTINE_MESSAGE)
+        {
+            errors.push(AdmissionError {
+                path: finding.path.clone().unwrap_or_default(),
+                message: format!("{QUARANTINE_MESSAGE}{nack}"),
+            });
+        }
+    }
+
+    let mut error = errors.pop()?;
+    // A Route that is rejected as a whole has a finding for each rule.
+    if errors.iter().any(|other| other.path != error.path) {
+        error.path.clear();
+    }
+    Some(error)
+}
