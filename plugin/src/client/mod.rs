@@ -1,21 +1,26 @@
 //! The client that commands query: a running agent, or in its place a support bundle or the cluster's objects.
 
 mod agent;
+mod amending;
 mod backend_pods;
 mod beside;
 mod cert_manager;
 mod direct;
+mod files;
 pub(crate) mod local;
 mod location;
 mod network_policies;
 pub(crate) mod queries;
+mod recent;
+mod source;
+mod user_evidence;
 
 use std::collections::BTreeSet;
 use std::ops::Deref;
 
+use gateway_findings::query::ExplainQuery;
 use gateway_findings::report;
 use gateway_findings::words::list;
-use gateway_reports::status::StatusRow;
 use gateway_trace::report::Trace;
 
 pub use self::agent::RunningAgent;
@@ -23,11 +28,13 @@ pub(crate) use self::agent::{Freshness, target};
 use self::beside::AgentBesideOthers;
 use self::direct::DirectClient;
 use self::direct::absence::{AgentAbsence, check_agent_installed};
+pub(crate) use self::files::FileQueries;
 pub use self::location::AgentLocation;
 pub(crate) use self::location::local_agent_is_running;
-use self::network_policies::{NetworkPolicyCheck, PolicySources};
 pub use self::queries::Queries;
-use crate::args::connection::ConnectionFlags;
+use self::source::{AmendedSource, QuerySource};
+use self::user_evidence::UserEvidence;
+
 use crate::args::source::AgentFlags;
 use crate::bundle::support_bundle::SupportBundle;
 use crate::cluster::{self, Cluster};
@@ -40,28 +47,14 @@ use gateway_plugin_input::flags::FileFlags;
 pub struct QueryClient<'a> {
     location: AgentLocation,
     namespace: String,
-    source: QuerySource<'a>,
-    network_policies: NetworkPolicyCheck,
-}
-
-#[derive(Debug)]
-enum QuerySource<'a> {
-    Agent(RunningAgent<'a>),
-    AgentBesideOthers(Box<AgentBesideOthers<'a>>),
-    Bundle(Box<SupportBundle>),
-    Cluster(Box<DirectClient<'a>>),
+    queries: AmendedSource<'a>,
 }
 
 impl<'a> Deref for QueryClient<'a> {
     type Target = dyn Queries + 'a;
 
     fn deref(&self) -> &Self::Target {
-        match &self.source {
-            QuerySource::Agent(agent) => agent,
-            QuerySource::AgentBesideOthers(both) => &**both,
-            QuerySource::Bundle(bundle) => &**bundle,
-            QuerySource::Cluster(direct) => &**direct,
-        }
+        &self.queries
     }
 }
 
@@ -77,8 +70,10 @@ impl<'a> QueryClient<'a> {
             return Ok(Self {
                 location,
                 namespace: bundle.metadata.namespace.clone(),
-                source: QuerySource::Bundle(bundle),
-                network_policies: NetworkPolicyCheck::default(),
+                queries: AmendedSource {
+                    source: QuerySource::Bundle(bundle),
+                    evidence: None,
+                },
             });
         }
 
@@ -89,15 +84,21 @@ impl<'a> QueryClient<'a> {
                 cluster::block_on(async { Ok(Cluster::connect(&flags.connection).await?.namespace) })?
             }
         };
-        let source = QuerySource::Agent(RunningAgent {
+        let agent = || RunningAgent {
             location: location.clone(),
             connection: &flags.connection,
-        });
+        };
+        let evidence = match &location {
+            AgentLocation::Address(_) | AgentLocation::Local | AgentLocation::Bundle(_) => None,
+            AgentLocation::Cluster { namespace } => {
+                Some(UserEvidence::new(&flags.connection, namespace, Some(agent())))
+            }
+        };
+        let source = QuerySource::Agent(agent());
         Ok(Self {
             location,
             namespace,
-            source,
-            network_policies: NetworkPolicyCheck::default(),
+            queries: AmendedSource { source, evidence },
         })
     }
 
@@ -121,12 +122,12 @@ impl<'a> QueryClient<'a> {
     /// # Errors
     /// When the API server is unreachable or doesn't accept the user.
     pub fn or_cluster(
-        self,
+        mut self,
         flags: &'a AgentFlags,
         namespace: Option<&str>,
         printer: &mut Printer<'_>,
     ) -> Result<Self, Failure> {
-        let QuerySource::Agent(agent) = &self.source else {
+        let QuerySource::Agent(agent) = &self.queries.source else {
             return Ok(self);
         };
         let Some(absence) = absence_in_cluster(agent)? else {
@@ -135,10 +136,11 @@ impl<'a> QueryClient<'a> {
         print_absence(&absence, printer);
 
         let direct = DirectClient::new(flags, absence, self.namespaces_with(namespace));
-        Ok(Self {
-            source: QuerySource::Cluster(Box::new(direct)),
-            ..self
-        })
+        self.queries.source = QuerySource::Cluster(Box::new(direct));
+        if let Some(evidence) = &mut self.queries.evidence {
+            evidence.agent = None;
+        }
+        Ok(self)
     }
 
     /// The namespaces in which the user may have permissions. `named` is the one that `-n` names.
@@ -157,7 +159,7 @@ impl<'a> QueryClient<'a> {
         named: &'a [String],
     ) -> Self {
         let namespaces = self.namespaces_with(namespace);
-        self.source = match self.source {
+        self.queries.source = match self.queries.source {
             QuerySource::Cluster(mut direct) => {
                 direct.judge_other_controllers(named);
                 QuerySource::Cluster(direct)
@@ -181,14 +183,16 @@ impl<'a> QueryClient<'a> {
         for what in self.cluster_reader().map(DirectClient::not_checked).unwrap_or_default() {
             printer.note(&format!("not checked: {what}"));
         }
-        if let Some(why) = self.network_policies.why_incomplete() {
+        if let Some(evidence) = &self.queries.evidence
+            && let Some(why) = &evidence.network_policies.latest().unread
+        {
             printer.note(&format!("not checked: NetworkPolicies, because {why}"));
         }
     }
 
     /// What reads the cluster's objects, for all answers or for those on other controllers.
     fn cluster_reader(&self) -> Option<&DirectClient<'a>> {
-        match &self.source {
+        match &self.queries.source {
             QuerySource::AgentBesideOthers(both) => Some(&both.cluster),
             _ => self.direct(),
         }
@@ -225,7 +229,7 @@ impl<'a> QueryClient<'a> {
     /// # Errors
     /// When the source is a bundle, or no agent answers.
     pub fn agent(&self) -> Result<&RunningAgent<'a>, Failure> {
-        match &self.source {
+        match &self.queries.source {
             QuerySource::Agent(agent) => Ok(agent),
             QuerySource::AgentBesideOthers(both) => Ok(&both.agent),
             QuerySource::Bundle(_) => Err(queries::needs_agent(&self.location)),
@@ -235,7 +239,7 @@ impl<'a> QueryClient<'a> {
 
     /// The bundle, if that is the source.
     pub(crate) fn bundle(&self) -> Option<&SupportBundle> {
-        match &self.source {
+        match &self.queries.source {
             QuerySource::Agent(_) | QuerySource::AgentBesideOthers(_) | QuerySource::Cluster(_) => None,
             QuerySource::Bundle(bundle) => Some(bundle),
         }
@@ -243,61 +247,39 @@ impl<'a> QueryClient<'a> {
 
     /// The cluster, if its objects are the source.
     pub(crate) fn direct(&self) -> Option<&DirectClient<'a>> {
-        match &self.source {
+        match &self.queries.source {
             QuerySource::Agent(_) | QuerySource::AgentBesideOthers(_) | QuerySource::Bundle(_) => None,
             QuerySource::Cluster(direct) => Some(direct),
         }
     }
 
-    /// Adds to `reports` what only the user may read in a cluster: pods, Certificates and NetworkPolicies.
-    pub(crate) fn add_pod_causes(&self, connection: &ConnectionFlags, reports: &mut [report::Report]) {
-        if matches!(self.location, AgentLocation::Cluster { .. }) {
-            backend_pods::add_to_reports(connection, reports);
-            cert_manager::add_to_reports(connection, reports);
-        }
-        self.add_network_policies(connection, reports);
+    /// Leaves out what only the user may read.
+    #[must_use]
+    pub(crate) fn without_user_evidence(mut self) -> Self {
+        self.queries.evidence = None;
+        self
     }
 
-    /// Like [`QueryClient::add_pod_causes`], for a trace.
-    pub(crate) fn add_pod_causes_to_trace(&self, connection: &ConnectionFlags, trace: &mut Trace) {
-        if matches!(self.location, AgentLocation::Cluster { .. }) {
-            backend_pods::add_to_trace(connection, trace);
-            cert_manager::add_to_trace(connection, trace);
+    /// Explains objects for a command that polls the agent. The cluster is read only for an answer that `may_be_last`.
+    pub(crate) fn poll(
+        &self,
+        questions: &[ExplainQuery],
+        check_freshness: bool,
+        may_be_last: impl FnOnce(&[report::Report], &Freshness) -> bool,
+    ) -> Result<(Vec<report::Report>, Freshness), Failure> {
+        let (mut reports, freshness) = self.agent()?.reports(questions, check_freshness)?;
+        if may_be_last(&reports, &freshness) {
+            reports = self.queries.amended_reports(reports);
         }
-        if let Some(sources) = self.policy_sources(connection) {
-            self.network_policies.add_to_trace(&sources, trace);
-        }
+        Ok((reports, freshness))
     }
 
-    /// Adds to `reports` the NetworkPolicies that block their traffic. Adding them again changes nothing.
-    pub(crate) fn add_network_policies(&self, connection: &ConnectionFlags, reports: &mut [report::Report]) {
-        if let Some(sources) = self.policy_sources(connection) {
-            self.network_policies.add_to_reports(&sources, reports);
-        }
-    }
-
-    /// Like [`QueryClient::add_network_policies`], for the rows of `status`.
-    pub(crate) fn add_network_policies_to_rows(&self, connection: &ConnectionFlags, rows: &mut [StatusRow]) {
-        if let Some(sources) = self.policy_sources(connection) {
-            self.network_policies.add_to_rows(&sources, rows);
-        }
-    }
-
-    /// What a check of NetworkPolicies reads; `None` outside a cluster.
-    fn policy_sources<'s>(&'s self, connection: &'s ConnectionFlags) -> Option<PolicySources<'s>> {
-        let AgentLocation::Cluster { namespace } = &self.location else {
-            return None;
-        };
-        let agent = match &self.source {
-            QuerySource::Agent(agent) => Some(agent),
-            QuerySource::AgentBesideOthers(both) => Some(&both.agent),
-            QuerySource::Bundle(_) | QuerySource::Cluster(_) => None,
-        };
-        Some(PolicySources {
-            connection,
-            control_plane: namespace,
-            agent,
-        })
+    /// The trace of a request that `send` sends. It is amended afterwards, since a response can contradict a NetworkPolicy.
+    pub(crate) fn live_trace(
+        &self,
+        send: impl FnOnce(&dyn Queries) -> Result<Trace, Failure>,
+    ) -> Result<Trace, Failure> {
+        Ok(self.queries.amended_trace(send(self.queries.plain())?))
     }
 
     /// Makes the next query see the current state.

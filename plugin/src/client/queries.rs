@@ -1,4 +1,4 @@
-//! The queries that a running agent answers, and in its place a support bundle or the cluster's objects.
+//! The queries that a running agent answers, and in its place a support bundle, the cluster's objects or files.
 
 use std::collections::BTreeMap;
 
@@ -47,29 +47,48 @@ pub trait Queries {
     /// Traces `request`.
     fn trace(&self, request: &Traced, gateway: Option<&ObjectKey>) -> Result<Trace, Failure>;
 
+    /// Traces each of `requests`.
+    fn traces(&self, requests: &[Traced], gateway: Option<&ObjectKey>) -> Result<Vec<Trace>, Failure> {
+        requests.iter().map(|request| self.trace(request, gateway)).collect()
+    }
+
     /// Previews the effect of applying `objects`.
-    fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure>;
+    fn preview(&self, _objects: &[AnyObject]) -> Result<Preview, Failure> {
+        Err(unsupported_query())
+    }
 
     /// Lists the proxies of the Gateways of `request`.
-    fn proxies(&self, request: ProxiesRequest) -> Result<ProxyList, Failure>;
+    fn proxies(&self, _request: ProxiesRequest) -> Result<ProxyList, Failure> {
+        Err(unsupported_query())
+    }
 
     /// Gets the agent's version and API version.
-    fn version(&self) -> Result<VersionResponse, Failure>;
+    fn version(&self) -> Result<VersionResponse, Failure> {
+        Err(unsupported_query())
+    }
 
     /// Gets the resources that proxies have loaded or are served.
-    fn resources(&self, request: ResourcesRequest) -> Result<ResourceList, Failure>;
+    fn resources(&self, _request: ResourcesRequest) -> Result<ResourceList, Failure> {
+        Err(unsupported_query())
+    }
 
     /// Gets the bootstraps by proxy, and the proxies that didn't respond.
     fn bootstraps(
         &self,
-        request: BootstrapRequest,
-    ) -> Result<(BTreeMap<String, Value>, Vec<UnresponsiveProxy>), Failure>;
+        _request: BootstrapRequest,
+    ) -> Result<(BTreeMap<String, Value>, Vec<UnresponsiveProxy>), Failure> {
+        Err(unsupported_query())
+    }
 
     /// Gets the IR of a Gateway's fleet, or of all fleets.
-    fn representation(&self, request: RepresentationRequest) -> Result<Value, Failure>;
+    fn representation(&self, _request: RepresentationRequest) -> Result<Value, Failure> {
+        Err(unsupported_query())
+    }
 
     /// Gets the proxies' log levels, after changing them if the request says so.
-    fn log_levels(&self, request: LogLevelsRequest) -> Result<LogLevelList, Failure>;
+    fn log_levels(&self, _request: LogLevelsRequest) -> Result<LogLevelList, Failure> {
+        Err(unsupported_query())
+    }
 }
 
 /// The manifest of an object that is previewed.
@@ -86,4 +105,8 @@ pub(crate) fn needs_agent(name: impl std::fmt::Display) -> Failure {
         "{name} is a support bundle, and this query needs a running agent"
     ))
     .hint("remove --from")
+}
+
+fn unsupported_query() -> Failure {
+    Failure::usage("this query needs a running agent")
 }

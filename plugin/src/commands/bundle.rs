@@ -79,7 +79,8 @@ pub fn run(args: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         return Err(Failure::usage(format!("{} already exists", path.display())).hint("choose another file: -o FILE"));
     }
     let at = offline::now().ok_or_else(|| Failure::new(Exit::Undetermined, "can't read the system clock"))?;
-    let mut client = QueryClient::new(agent)?;
+    // The messages of applications' pods aren't on the allow-list of a bundle.
+    let mut client = QueryClient::new(agent)?.without_user_evidence();
     if files.is_empty() {
         client = client.or_cluster(agent, None, printer)?;
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use gateway_findings::extension_kind::{as_typed, parse_type_and_name};
 use gateway_findings::query::ExplainQuery;
-use gateway_findings::report::{Layer, Report, Verdict};
+use gateway_findings::report::{Report, Verdict};
 use gateway_findings::shell::ShellCommand;
 use gateway_inspect::timeline::{Observation, RowKind, Timeline};
 use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
@@ -14,13 +14,12 @@ use gateway_plugin_input::input::Reader;
 use gateway_reports as reports;
 use gateway_reports::filter::Filter;
 use gateway_reports::status::{ObjectState, StatusRow, state_of};
-use gateway_tree::cluster::ASSUMED_GATEWAY;
 use serde::Serialize;
 
 use crate::args::explain::{Explain, FixMode};
 use crate::args::output::{DocumentFormat, FailOn, Format};
 use crate::args::selection::{ObjectArgument, targets_with_extension_kinds};
-use crate::client::{QueryClient, local, report_gaps, target};
+use crate::client::{FileQueries, Queries, QueryClient, local, report_gaps, target};
 use crate::commands::fix::live::LiveCheck;
 use crate::commands::{explain_xds, fix, status};
 use crate::fix_check::PlannedFix;
@@ -64,7 +63,7 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         .map(|client| client.with_other_controllers(agent, scope.namespace.as_deref(), &tree.gateway_class));
 
     let selection = if scope.all_namespaces || !scope.selector.is_empty() {
-        Selection::Search
+        Selection::Search(status::filter(object, scope, client.as_ref())?)
     } else {
         let default_namespace = client.as_ref().map_or("", QueryClient::namespace);
         let namespace = scope.namespace.as_deref().unwrap_or(default_namespace);
@@ -72,7 +71,7 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     };
 
     match client {
-        Some(client) => explain_live(args, selection, &client, reader, printer),
+        Some(client) => explain_live(args, &selection, &client, reader, printer),
         None => explain_files(args, &selection, reader, printer),
     }
 }
@@ -99,27 +98,31 @@ enum Selection {
     /// Those that the arguments name.
     Named(Vec<ExplainQuery>),
     /// Those that a search with `-A` or `-l` finds.
-    Search,
+    Search(Filter),
+}
+
+impl Selection {
+    /// A question about each selected object of `source`.
+    fn questions(&self, args: &Explain, source: &dyn Queries) -> Result<Vec<ExplainQuery>, Failure> {
+        match self {
+            Self::Named(questions) => Ok(questions.clone()),
+            Self::Search(filter) => {
+                questions_for_matches(&status::search(filter, &args.scope, source)?, filter, args.all)
+            }
+        }
+    }
 }
 
 /// Explains the objects of an agent, a support bundle or a cluster.
 fn explain_live(
     args: &Explain,
-    selection: Selection,
+    selection: &Selection,
     client: &QueryClient<'_>,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let questions = match selection {
-        Selection::Named(questions) => questions,
-        Selection::Search => {
-            let rows = status::matching_rows(&args.object, &args.scope, client)?;
-            let filter = status::filter(&args.object, &args.scope, Some(client))?;
-            questions_for_matches(&rows, &filter, args.all)?
-        }
-    };
-    let mut reports = client.explain(&questions)?;
-    client.add_pod_causes(&args.agent.connection, &mut reports);
+    let questions = selection.questions(args, &**client)?;
+    let reports = client.explain(&questions)?;
     client.note_other_controllers(printer);
     let exit_for_gaps = report_gaps(reports.first().and_then(|report| report.source.as_ref()), printer);
 
@@ -315,8 +318,8 @@ fn explain_files(
             let message = format!("the checked files have no such object, but it may be in {files}");
             return Err(Failure::new(Exit::Undetermined, message));
         }
-        let questions = questions_in_cluster(args, selection, translated)?;
-        let reports = reports_with_locations(&questions, translated);
+        let source = FileQueries::new(translated);
+        let reports = source.explain(&selection.questions(args, &source)?)?;
         let mut fixer = TreeFixer::new(&input, &translated.cluster, piped.as_deref());
         match args.fix {
             Some(FixMode::Apply) => {
@@ -337,16 +340,8 @@ fn questions_in_cluster(
     selection: &Selection,
     cluster: &TranslatedCluster,
 ) -> Result<Vec<ExplainQuery>, Failure> {
-    let config = &cluster.outcome.config;
-    match selection {
-        Selection::Named(questions) => local::questions(questions, config),
-        Selection::Search => {
-            let filter = status::filter(&args.object, &args.scope, None)?;
-            let filter = status::filter_for_cluster(&filter, cluster)?;
-            let rows = reports::status::status(&cluster.context(), &filter).items;
-            local::questions(&questions_for_matches(&rows, &filter, args.all)?, config)
-        }
-    }
+    let questions = selection.questions(args, &FileQueries::new(cluster))?;
+    local::questions(&questions, &cluster.outcome.config)
 }
 
 /// Whether `cluster` has none of the selected objects, although the command line and its files are valid.
@@ -366,24 +361,6 @@ fn has_selected_object(args: &Explain, selection: &Selection, cluster: &Translat
         let key = reports::resolve(&context, question.kind, &question.key);
         cluster.outcome.resources.get(question.kind.kind(), &key).is_some()
     })
-}
-
-/// The reports for `questions`, in which each finding has the file and line of its field.
-fn reports_with_locations(questions: &[ExplainQuery], translated: &TranslatedCluster) -> Vec<Report> {
-    let context = translated.context();
-    let mut reports = Vec::new();
-    for question in questions {
-        let mut report = reports::explain(question, &context);
-        if translated.cluster.is_assumed_gateway(&report.object) {
-            let layers = Layer::all_unknown(ASSUMED_GATEWAY);
-            report = Report::new(report.object, layers, question.all);
-        }
-        for finding in report.layers.iter_mut().flat_map(|layer| &mut layer.findings) {
-            translated.cluster.locate(finding);
-        }
-        reports.push(report);
-    }
-    reports
 }
 
 /// The questions for `targets`, each of which has to name one object. `namespace` is the default namespace.

@@ -4,19 +4,18 @@ use std::collections::BTreeSet;
 
 use gateway_findings::extension_kind::{EXTENSION, as_typed, query_matches};
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{LayerName, ReportedObject};
+use gateway_findings::report::ReportedObject;
 use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use gateway_plugin_input::input::Reader;
 use gateway_proto::v1::{self as proto, StatusRequest};
 use gateway_reports::filter::{Filter, LabelTerm};
-use gateway_reports::status::{self, ObjectState, StatusList, StatusRow};
-use gateway_tree::cluster::{ASSUMED, ASSUMED_GATEWAY};
+use gateway_reports::status::{ObjectState, StatusList, StatusRow};
 
 use super::watch::watch;
 use crate::args::output::{DocumentFormat, FailOn, Format};
 use crate::args::selection::{ObjectArgument, ScopeFlags, targets_with_extension_kinds};
 use crate::args::status::Status;
-use crate::client::{QueryClient, report_gaps, target};
+use crate::client::{FileQueries, Queries, QueryClient, report_gaps, target};
 use crate::render::printer::Printer;
 use crate::render::status::{changed_rows, early_rows, remaining_rows, table};
 use crate::repository::translation::{TranslatedCluster, TreeInput};
@@ -54,7 +53,9 @@ fn list_files(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
     let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
 
     let is_text = matches!(output, Format::Table | Format::Wide);
-    let is_relevant = |cluster: &TranslatedCluster| has_rows(&filter, cluster);
+    let query = |cluster: &TranslatedCluster| FileQueries::new(cluster).status(request(&filter, scope));
+    // The query fails if the cluster lacks the type. If every cluster does, the command reports that.
+    let is_relevant = |cluster: &TranslatedCluster| query(cluster).is_ok_and(|list| !list.items.is_empty());
     let at_least = if tree.coverage().is_undetermined {
         Exit::Undetermined
     } else {
@@ -67,9 +68,7 @@ fn list_files(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         is_relevant,
         printer,
         |cluster, printer| {
-            let filter = filter_for_cluster(&filter, cluster)?;
-            let mut list = status::status(&cluster.context(), &filter);
-            mark_assumed_rows(&mut list, cluster);
+            let list = query(cluster)?;
             if is_text {
                 show(None, &list, &filter, *output, printer)?;
             }
@@ -88,41 +87,11 @@ fn list_files(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
     Ok(exit)
 }
 
-/// Nothing is known about a Gateway that only stands in for one that isn't in the files.
-fn mark_assumed_rows(list: &mut StatusList, translated: &TranslatedCluster) {
-    let origins = &translated.cluster.sources.origins;
-    let is_assumed = |row: &StatusRow| !origins.contains_key(&(row.object.kind.clone(), row.object.object_key()));
-    list.items
-        .retain(|row| !(row.object.kind == "GatewayClass" && row.object.name == ASSUMED && is_assumed(row)));
-    for row in &mut list.items {
-        if translated.cluster.is_assumed_gateway(&row.object) {
-            row.state = ObjectState::Unknown;
-            row.layer = Some(LayerName::Attachment);
-            ASSUMED_GATEWAY.clone_into(&mut row.why);
-        }
-    }
-    list.items.sort_by_key(|row| (row.state, row.layer));
-}
-
 /// Adds those `rows` to `list` that it lacks, and keeps the worst first.
 fn add_new_rows(list: &mut StatusList, mut rows: Vec<StatusRow>) {
     rows.retain(|row| !list.items.contains(row));
     list.items.extend(rows);
     list.items.sort_by_key(|row| (row.state, row.layer));
-}
-
-fn has_rows(filter: &Filter, cluster: &TranslatedCluster) -> bool {
-    match filter_for_cluster(filter, cluster) {
-        Ok(filter) => !status::status(&cluster.context(), &filter).items.is_empty(),
-        // The cluster lacks the type. If every cluster does, the command reports that.
-        Err(_) => false,
-    }
-}
-
-/// `filter`, with its types resolved among those of the extension servers of `cluster`.
-pub(super) fn filter_for_cluster(filter: &Filter, cluster: &TranslatedCluster) -> Result<Filter, Failure> {
-    let kinds = cluster.outcome.config.extension_kinds();
-    filter.clone().resolve_extension_kinds(&kinds).map_err(Failure::usage)
 }
 
 /// Lists the objects of an agent, a support bundle or a cluster.
@@ -131,8 +100,7 @@ fn list_live(args: &Status, client: &QueryClient<'_>, printer: &mut Printer<'_>)
     let filter = filter(&args.object, &args.scope, Some(client))?;
     let request = request(&filter, &args.scope);
 
-    let (mut list, shown) = query_and_print_early_rows(client, request.clone(), output, printer)?;
-    client.add_network_policies_to_rows(&args.agent.connection, &mut list.items);
+    let (list, shown) = query_and_print_early_rows(client, request.clone(), output, printer)?;
     client.note_other_controllers(printer);
     let at_least = report_gaps(list.source.as_ref(), printer);
     show(shown.as_deref(), &list, &filter, output, printer)?;
@@ -140,9 +108,7 @@ fn list_live(args: &Status, client: &QueryClient<'_>, printer: &mut Printer<'_>)
     if args.watch {
         let query = || {
             client.refresh();
-            let mut list = client.status(request.clone())?;
-            client.add_network_policies_to_rows(&args.agent.connection, &mut list.items);
-            Ok(list)
+            client.status(request.clone())
         };
         return watch(
             list,
@@ -265,14 +231,18 @@ pub(super) fn matching_rows(
     scope: &ScopeFlags,
     client: &QueryClient<'_>,
 ) -> Result<Vec<StatusRow>, Failure> {
-    let filter = filter(words, scope, Some(client))?;
-    let list = client.status(StatusRequest {
+    search(&filter(words, scope, Some(client))?, scope, &**client)
+}
+
+/// The rows of `source` that match `filter`, without the data of proxies.
+pub(super) fn search(filter: &Filter, scope: &ScopeFlags, source: &dyn Queries) -> Result<Vec<StatusRow>, Failure> {
+    let list = source.status(StatusRequest {
         at_once: true,
-        ..request(&filter, scope)
+        ..request(filter, scope)
     })?;
 
     // A row may be missing only because the user may not read its object.
-    let missing = missing_objects(&filter, list.items.iter().map(|row| &row.object));
+    let missing = missing_objects(filter, list.items.iter().map(|row| &row.object));
     let lacks_answer = list.items.is_empty() || !missing.is_empty();
     if lacks_answer && let Some(unread) = list.hidden.first() {
         let failure = Failure::new(Exit::Undetermined, not_found_message("matching object", true));

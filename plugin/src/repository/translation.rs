@@ -263,7 +263,9 @@ pub(super) fn assuming_fetches(outcome: PipelineOutput) -> PipelineOutput {
 impl TranslatedCluster {
     /// The input of reports.
     pub(crate) fn context(&self) -> ExplainContext<'_> {
-        ExplainContext::new(&self.outcome, &self.cluster.sources, None).with_other_controllers(&self.others)
+        ExplainContext::new(&self.outcome, &self.cluster.sources, None)
+            .with_stand_ins(&self.cluster.expected.stand_ins)
+            .with_other_controllers(&self.others)
     }
 
     /// The exit code of a command that ended with `command_exit`, given the errors in the cluster's files and builds.

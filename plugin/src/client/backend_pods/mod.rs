@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue::{NO_READY_ENDPOINTS, POLICY_UNFIT, SERVICE_BYPASSED, SERVICE_UNAVAILABLE};
-use gateway_findings::report::{Fact, Finding, Report};
+use gateway_findings::report::{Fact, Finding};
 use gateway_plugin_input::exit::Failure;
-use gateway_trace::report::Trace;
+
 use serde_json::Value;
 
 use self::service::{Diagnosis, ServicePort};
@@ -21,52 +21,15 @@ use crate::cluster_objects::concurrently;
 use crate::installation::live;
 
 /// The field that a finding is about: the kind and key of its object, and the path.
-type Field = (ObjectKind, ObjectKey, String);
+pub(super) type Field = (ObjectKind, ObjectKey, String);
 
 /// The diagnoses of the Services that fields refer to, or why one is unknown.
 #[derive(Debug, Default)]
-struct Diagnoses(BTreeMap<Field, Result<Diagnosis, String>>);
-
-/// Adds the causes to the findings of `reports`.
-pub(super) fn add_to_reports(connection: &ConnectionFlags, reports: &mut [Report]) {
-    let findings = reports
-        .iter()
-        .flat_map(|report| &report.layers)
-        .flat_map(|layer| &layer.findings);
-    let diagnoses = Diagnoses::for_findings(connection, findings);
-    for layer in reports.iter_mut().flat_map(|report| &mut report.layers) {
-        for finding in &mut layer.findings {
-            let is_summary = layer.summary == finding.cause;
-            diagnoses.add_to(finding);
-            if is_summary {
-                layer.summary.clone_from(&finding.cause);
-            }
-        }
-    }
-}
-
-/// Adds the causes to the findings of `trace`, and to its own cause if that repeats one of them.
-pub(super) fn add_to_trace(connection: &ConnectionFlags, trace: &mut Trace) {
-    let diagnoses = Diagnoses::for_findings(connection, &trace.findings);
-    let as_cause = |finding: &Finding| Some(format!("{} ({})", finding.cause, finding.code));
-    for finding in &mut trace.findings {
-        let is_cause = trace.cause == as_cause(finding);
-        diagnoses.add_to(finding);
-        if is_cause {
-            trace.cause = as_cause(finding);
-            trace.fix.clone_from(&finding.fix);
-        }
-    }
-}
+pub(super) struct Diagnoses(BTreeMap<Field, Result<Diagnosis, String>>);
 
 impl Diagnoses {
-    /// Sends no request unless a finding may be about a Service's pods.
-    fn for_findings<'f>(connection: &ConnectionFlags, findings: impl IntoIterator<Item = &'f Finding>) -> Self {
-        let distinct_fields: BTreeSet<Field> = findings.into_iter().filter_map(field).collect();
-        let fields = Vec::from_iter(distinct_fields);
-        if fields.is_empty() {
-            return Self::default();
-        }
+    pub(super) fn of_fields(connection: &ConnectionFlags, distinct_fields: &BTreeSet<Field>) -> Self {
+        let fields: Vec<Field> = distinct_fields.iter().cloned().collect();
 
         let read = cluster::block_on(async {
             let cluster = Cluster::connect(connection).await?;
@@ -110,7 +73,7 @@ impl Diagnoses {
         Self(diagnoses)
     }
 
-    fn add_to(&self, finding: &mut Finding) {
+    pub(super) fn add_to(&self, finding: &mut Finding) {
         let Some(found) = field(finding).and_then(|field| self.0.get(&field)) else {
             return;
         };
@@ -158,7 +121,7 @@ fn add_as_evidence(finding: &mut Finding, diagnosis: Diagnosis) {
 }
 
 /// The field of `finding`, if a Service without ready pods can be its cause.
-fn field(finding: &Finding) -> Option<Field> {
+pub(super) fn field(finding: &Finding) -> Option<Field> {
     let path = finding.path.as_ref()?;
     let is_about_service = [NO_READY_ENDPOINTS, SERVICE_UNAVAILABLE, SERVICE_BYPASSED]
         .iter()

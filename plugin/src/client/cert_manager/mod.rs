@@ -11,10 +11,10 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::certificate::{ISSUER_ANNOTATION, VALID_FROM};
 use gateway_findings::catalogue::{CERTIFICATE_EXPIRES, CERTIFICATE_INVALID, NO_SUCH_CERTIFICATE, has_code};
 use gateway_findings::fix::Action;
-use gateway_findings::report::{Fact, Finding, Report};
+use gateway_findings::report::{Fact, Finding};
 use gateway_findings::shell::ShellCommand;
 use gateway_plugin_input::exit::Failure;
-use gateway_trace::report::Trace;
+
 use serde_json::Value;
 
 use self::issuance::{ISSUANCE, Issuance, SecretIssuer};
@@ -26,7 +26,7 @@ use crate::installation::live;
 
 /// How a finding names a Secret.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum SecretSite {
+pub(super) enum SecretSite {
     /// The finding is about the Secret itself.
     Secret(ObjectKey),
     /// The finding is about the reference at a path of an object.
@@ -46,45 +46,11 @@ struct SecretFacts {
 
 /// The facts for each site, or why its Secret is unknown.
 #[derive(Debug, Default)]
-struct SecretsOfFindings(BTreeMap<SecretSite, Result<SecretFacts, String>>);
-
-/// Adds the causes to the findings of `reports`.
-pub(super) fn add_to_reports(connection: &ConnectionFlags, reports: &mut [Report]) {
-    let layers = reports.iter().flat_map(|report| &report.layers);
-    let secrets = SecretsOfFindings::read(connection, layers.flat_map(|layer| &layer.findings));
-    for layer in reports.iter_mut().flat_map(|report| &mut report.layers) {
-        for finding in &mut layer.findings {
-            let is_summary = layer.summary == finding.cause;
-            secrets.add_to(finding);
-            if is_summary {
-                layer.summary.clone_from(&finding.cause);
-            }
-        }
-    }
-}
-
-/// Adds the causes to the findings of `trace`, and to its own cause if that repeats one of them.
-pub(super) fn add_to_trace(connection: &ConnectionFlags, trace: &mut Trace) {
-    let secrets = SecretsOfFindings::read(connection, trace.findings.iter().chain(&trace.listener_findings));
-    let as_cause = |finding: &Finding| Some(format!("{} ({})", finding.cause, finding.code));
-    for finding in trace.findings.iter_mut().chain(&mut trace.listener_findings) {
-        let is_cause = trace.cause == as_cause(finding);
-        secrets.add_to(finding);
-        if is_cause {
-            trace.cause = as_cause(finding);
-            trace.fix.clone_from(&finding.fix);
-        }
-    }
-}
+pub(super) struct SecretsOfFindings(BTreeMap<SecretSite, Result<SecretFacts, String>>);
 
 impl SecretsOfFindings {
-    /// Sends no request unless a finding is about a certificate.
-    fn read<'f>(connection: &ConnectionFlags, findings: impl Iterator<Item = &'f Finding>) -> Self {
-        let distinct_sites: BTreeSet<SecretSite> = findings.filter_map(site).collect();
-        let sites = Vec::from_iter(distinct_sites);
-        if sites.is_empty() {
-            return Self::default();
-        }
+    pub(super) fn read(connection: &ConnectionFlags, distinct_sites: &BTreeSet<SecretSite>) -> Self {
+        let sites: Vec<SecretSite> = distinct_sites.iter().cloned().collect();
 
         let read = cluster::block_on(async {
             let cluster = Cluster::connect(connection).await?;
@@ -105,7 +71,7 @@ impl SecretsOfFindings {
         }
     }
 
-    fn add_to(&self, finding: &mut Finding) {
+    pub(super) fn add_to(&self, finding: &mut Finding) {
         match site(finding).and_then(|site| self.0.get(&site)) {
             Some(Ok(facts)) => facts.add_to(finding),
             Some(Err(why)) => finding.evidence.push(not_read(why)),
@@ -185,7 +151,7 @@ fn not_read(why: &str) -> Fact {
 }
 
 /// Where `finding` names a Secret with a certificate, if it does.
-fn site(finding: &Finding) -> Option<SecretSite> {
+pub(super) fn site(finding: &Finding) -> Option<SecretSite> {
     let kind = ObjectKind::named(&finding.object.kind)?;
     let key = finding.object.object_key();
     if kind == ObjectKind::Secret && has_code(finding, &[CERTIFICATE_INVALID, CERTIFICATE_EXPIRES]) {

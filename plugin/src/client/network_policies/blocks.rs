@@ -17,16 +17,16 @@ use super::objects::{
 };
 
 /// The blocks of each subject that has some.
-pub(super) type BlocksBySubject = BTreeMap<SubjectId, Vec<TrafficBlock>>;
+pub(in crate::client) type BlocksBySubject = BTreeMap<SubjectId, Vec<TrafficBlock>>;
 
 /// A denial, as it concerns one subject.
 #[derive(Clone, Debug)]
-pub(super) struct TrafficBlock {
+pub(in crate::client) struct TrafficBlock {
     pub(super) denial: Denial,
     pub(super) gateway: ObjectKey,
     /// For a Route: its parent, as `status` shows it.
-    pub(super) parent: Option<String>,
-    pub(super) hop: BlockedHop,
+    pub(in crate::client) parent: Option<String>,
+    pub(in crate::client) hop: BlockedHop,
     /// The object whose recent traffic can't succeed if the denial is enforced.
     pub(super) witness: Option<SubjectId>,
     /// Whether that traffic succeeds.
@@ -35,7 +35,7 @@ pub(super) struct TrafficBlock {
 
 /// The part of a request's way that is blocked.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum BlockedHop {
+pub(in crate::client) enum BlockedHop {
     /// From clients to the listeners with these names, which share a port.
     Listener {
         names: Vec<String>,
@@ -223,6 +223,11 @@ impl<'o> BlockFinder<'o> {
 }
 
 impl TrafficBlock {
+    /// Whether it is neither acknowledged nor contradicted by traffic.
+    pub(in crate::client) fn is_warning(&self) -> bool {
+        !self.is_contradicted && self.denial.finding.acknowledged.is_none()
+    }
+
     fn new(denial: Denial, gateway: &ObjectKey, hop: BlockedHop, witness: Option<&SubjectId>) -> Self {
         Self {
             denial,

@@ -9,124 +9,60 @@ mod rules;
 mod verdicts;
 mod workloads;
 
-use std::cell::{Ref, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use gateway_evidence::requests::WINDOW_SECONDS;
 use gateway_findings::query::{ExplainKind, ExplainQuery};
 use gateway_findings::report::{LayerCode, LayerName, Report, ReportedObject, Verdict};
-use gateway_reports::status::{self, ObjectState, StatusRow};
+
 use gateway_trace::report::Trace;
 
-use self::blocks::{BlocksBySubject, TrafficBlock, find_blocks};
-use self::objects::SubjectId;
+pub(super) use self::blocks::{BlockedHop, TrafficBlock};
+use self::blocks::{BlocksBySubject, find_blocks};
+pub(super) use self::objects::SubjectId;
+pub(super) use self::verdicts::{add_to_layer, add_to_trace, is_symptom};
 use super::agent::RunningAgent;
 use super::queries::Queries as _;
 use crate::args::connection::ConnectionFlags;
 use crate::cluster::{self, Cluster};
 
-/// How long a command that polls reuses a result.
-const REUSE_PERIOD: Duration = Duration::from_secs(10);
-
 /// For how many Gateways, and how many Routes, the agent is asked whether their traffic contradicts a block.
 const MAX_WITNESSES: usize = 100;
 
-/// Where NetworkPolicies and recent traffic are read.
-pub(super) struct PolicySources<'s> {
-    pub(super) connection: &'s ConnectionFlags,
-    /// The namespace of the control plane.
-    pub(super) control_plane: &'s str,
-    pub(super) agent: Option<&'s RunningAgent<'s>>,
-}
-
-/// The check of one command, with its latest result.
+/// What NetworkPolicies do to the traffic of some objects.
 #[derive(Debug, Default)]
-pub(super) struct NetworkPolicyCheck(RefCell<CheckResult>);
-
-#[derive(Debug, Default)]
-struct CheckResult {
-    at: Option<Instant>,
-    subjects: BTreeSet<SubjectId>,
-    blocks: BlocksBySubject,
+pub(super) struct NetworkPolicyCheck {
+    pub(super) blocks: BlocksBySubject,
     /// Why there may be further blocks.
-    unread: Option<String>,
+    pub(super) unread: Option<String>,
 }
 
 impl NetworkPolicyCheck {
-    /// Why the latest check may have missed a policy.
-    pub(super) fn why_incomplete(&self) -> Option<String> {
-        self.0.borrow().unread.clone()
-    }
-
-    pub(super) fn add_to_reports(&self, sources: &PolicySources<'_>, reports: &mut [Report]) {
-        let result = self.check(sources, reports.iter().filter_map(subject_of_report).collect());
-        for report in reports {
-            if let Some(blocks) = subject_of_report(report).and_then(|subject| result.blocks.get(&subject))
-                && let Some(layer) = report.layers.last_mut()
-            {
-                verdicts::add_to_layer(layer, &report.object, blocks);
-            }
-        }
-    }
-
-    pub(super) fn add_to_rows(&self, sources: &PolicySources<'_>, rows: &mut [StatusRow]) {
-        let result = self.check(sources, rows.iter().filter_map(subject_of_row).collect());
-        if result.blocks.is_empty() {
-            return;
-        }
-        for row in rows.iter_mut() {
-            if let Some(blocks) = subject_of_row(row).and_then(|subject| result.blocks.get(&subject)) {
-                verdicts::add_to_row(row, blocks);
-            }
-        }
-        status::sort(rows);
-    }
-
-    pub(super) fn add_to_trace(&self, sources: &PolicySources<'_>, trace: &mut Trace) {
-        if trace.controller.is_some() {
-            return;
-        }
-        let route = trace.winner().and_then(|winner| winner.object.clone());
-        let Some(object) = route.or_else(|| trace.gateway.clone()) else {
-            return;
+    /// Checks `subjects`. `control_plane` is the namespace of the control plane, and `agent` knows their recent traffic.
+    pub(super) fn run(
+        connection: &ConnectionFlags,
+        control_plane: &str,
+        agent: Option<&RunningAgent<'_>>,
+        subjects: &BTreeSet<SubjectId>,
+    ) -> Self {
+        let read = cluster::block_on(async {
+            let cluster = Cluster::connect(connection).await?;
+            Ok(reading::read_objects(&cluster, control_plane, subjects).await)
+        });
+        let (mut blocks, unread) = match read {
+            Ok((objects, unread)) => (find_blocks(&objects, subjects), unread),
+            Err(failure) => (BlocksBySubject::new(), Some(failure.short_reason())),
         };
-        let result = self.check(sources, subject(&object).into_iter().collect());
-        if let Some(blocks) = subject(&object).and_then(|subject| result.blocks.get(&subject)) {
-            verdicts::add_to_trace(trace, &object, blocks);
+        if let Some(agent) = agent {
+            mark_contradicted(agent, &mut blocks);
         }
+        Self { blocks, unread }
     }
 
-    /// A recent result that covers `subjects`. Without subjects, it sends no request.
-    fn check(&self, sources: &PolicySources<'_>, subjects: BTreeSet<SubjectId>) -> Ref<'_, CheckResult> {
-        let is_covered = {
-            let latest = self.0.borrow();
-            latest.at.is_some_and(|at| at.elapsed() < REUSE_PERIOD) && subjects.is_subset(&latest.subjects)
-        };
-        if !is_covered && !subjects.is_empty() {
-            self.0.replace(run_check(sources, subjects));
-        }
-        self.0.borrow()
-    }
-}
-
-fn run_check(sources: &PolicySources<'_>, subjects: BTreeSet<SubjectId>) -> CheckResult {
-    let read = cluster::block_on(async {
-        let cluster = Cluster::connect(sources.connection).await?;
-        Ok(reading::read_objects(&cluster, sources.control_plane, &subjects).await)
-    });
-    let (mut blocks, unread) = match read {
-        Ok((objects, unread)) => (find_blocks(&objects, &subjects), unread),
-        Err(failure) => (BlocksBySubject::new(), Some(failure.short_reason())),
-    };
-    if let Some(agent) = sources.agent {
-        mark_contradicted(agent, &mut blocks);
-    }
-    CheckResult {
-        at: Some(Instant::now()),
-        subjects,
-        blocks,
-        unread,
+    pub(super) fn blocks_of(&self, object: &ReportedObject) -> &[TrafficBlock] {
+        let blocks = subject(object).and_then(|subject| self.blocks.get(&subject));
+        blocks.map(Vec::as_slice).unwrap_or_default()
     }
 }
 
@@ -165,7 +101,7 @@ fn mark_contradicted(agent: &RunningAgent<'_>, blocks: &mut BlocksBySubject) {
 }
 
 /// `object`, if it is of a kind whose traffic is checked.
-fn subject(object: &ReportedObject) -> Option<SubjectId> {
+pub(super) fn subject(object: &ReportedObject) -> Option<SubjectId> {
     let kind = ExplainKind::parse(&object.kind)?;
     let is_checked = matches!(
         kind,
@@ -175,7 +111,7 @@ fn subject(object: &ReportedObject) -> Option<SubjectId> {
 }
 
 /// The subject of `report`, if our proxies serve it.
-fn subject_of_report(report: &Report) -> Option<SubjectId> {
+pub(super) fn subject_of_report(report: &Report) -> Option<SubjectId> {
     let traffic = report.layers.last()?;
     let is_reached = traffic.name == LayerName::Warming && traffic.verdict != Verdict::NotReached;
     let is_theirs = report
@@ -188,14 +124,13 @@ fn subject_of_report(report: &Report) -> Option<SubjectId> {
     subject(&report.object)
 }
 
-/// The subject of `row`, if a block can change the row.
-fn subject_of_row(row: &StatusRow) -> Option<SubjectId> {
-    let can_change = match row.state {
-        ObjectState::Serving | ObjectState::Unknown => true,
-        ObjectState::Broken | ObjectState::Warning => row.layer == Some(LayerName::Warming),
-        ObjectState::Valid | ObjectState::Unused | ObjectState::Foreign => false,
-    };
-    if can_change { subject(&row.object) } else { None }
+/// The Route that `trace` passes, or else its Gateway, if our proxies serve it.
+pub(super) fn object_of_trace(trace: &Trace) -> Option<&ReportedObject> {
+    if trace.controller.is_some() {
+        return None;
+    }
+    let route = trace.winner().and_then(|winner| winner.object.as_ref());
+    route.or(trace.gateway.as_ref())
 }
 
 #[cfg(test)]

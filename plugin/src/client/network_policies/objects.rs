@@ -13,7 +13,7 @@ use gateway_findings::suppression::lists;
 use serde::Deserialize;
 
 /// A Gateway, a ListenerSet or a Route.
-pub(super) type SubjectId = (ExplainKind, ObjectKey);
+pub(in crate::client) type SubjectId = (ExplainKind, ObjectKey);
 
 /// Objects by namespace. A namespace that wasn't read has no entry.
 pub(super) type ByNamespace<S> = BTreeMap<String, Vec<ClusterObject<S>>>;
@@ -144,7 +144,7 @@ pub(super) struct PodAddress {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
-pub(super) enum Transport {
+pub(in crate::client) enum Transport {
     #[default]
     Tcp,
     Udp,

@@ -1,30 +1,22 @@
-//! Adds blocks to reports, status rows and traces, unless traffic that succeeds contradicts them.
+//! Adds blocks to the findings of layers and traces, unless traffic that succeeds contradicts them.
 
-use gateway_findings::catalogue::{
-    ENDPOINT_FAILS, FindingType, NO_CONNECTION, NO_HEALTHY_ENDPOINT, NO_REPLY, REQUESTS_HANG, REQUESTS_QUEUE, TIMEOUT,
-    has_code,
-};
-use gateway_findings::report::{Finding, Layer, LayerName, Report, ReportedObject, Severity};
-use gateway_reports::status::{ObjectState, StatusRow};
+use gateway_findings::columns::{Columns, Effect};
+use gateway_findings::report::{Finding, Layer, Report, ReportedObject, Severity};
+
 use gateway_trace::report::{LiveResult, Rating, Trace};
 use gateway_trace::request::Protocol;
 
 use super::blocks::{BlockedHop, TrafficBlock};
 use super::objects::Transport;
-
-/// The findings that a blocked backend causes.
-const SYMPTOMS: [FindingType; 7] = [
-    NO_CONNECTION,
-    NO_HEALTHY_ENDPOINT,
-    ENDPOINT_FAILS,
-    TIMEOUT,
-    REQUESTS_HANG,
-    REQUESTS_QUEUE,
-    NO_REPLY,
-];
+use crate::client::amending::amend_layer;
 
 /// How many recent successes show that clients reach a listener. Fewer may be live traces, which bypass the policies.
 const MIN_CLIENT_SUCCESSES: u64 = 10;
+
+/// Whether a blocked backend causes findings with this code.
+pub(in crate::client) fn is_symptom(code: &str) -> bool {
+    Columns::of_code(code).means(Effect::BackendUnreached)
+}
 
 /// Whether the recent traffic in `report`, which is that of the witness of `block`, has passed it.
 pub(super) fn has_passed(block: &TrafficBlock, report: &Report) -> bool {
@@ -41,21 +33,22 @@ pub(super) fn has_passed(block: &TrafficBlock, report: &Report) -> bool {
 }
 
 /// Adds `blocks` to the traffic layer of `subject`.
-pub(super) fn add_to_layer(layer: &mut Layer, subject: &ReportedObject, blocks: &[TrafficBlock]) {
-    for block in blocks {
-        if block.is_contradicted {
-            let mut note = block.denial.finding.clone().fact("but", "recent traffic succeeds");
-            note.severity = Severity::Info;
-            add_once(&mut layer.findings, note);
-            continue;
+pub(in crate::client) fn add_to_layer<'b>(
+    layer: &mut Layer,
+    subject: &ReportedObject,
+    blocks: impl IntoIterator<Item = &'b TrafficBlock>,
+) {
+    amend_layer(layer, |findings| {
+        for block in blocks {
+            if block.is_contradicted {
+                let mut note = block.denial.finding.clone().fact("but", "recent traffic succeeds");
+                note.severity = Severity::Info;
+                add_once(findings, note);
+            } else {
+                add_to_findings(findings, subject, block);
+            }
         }
-        let summary = layer.findings.iter().position(|finding| finding.cause == layer.summary);
-        add_to_findings(&mut layer.findings, subject, block);
-        if let Some(finding) = summary.and_then(|index| layer.findings.get(index)) {
-            layer.summary.clone_from(&finding.cause);
-        }
-    }
-    layer.findings.sort_by_key(|finding| finding.severity);
+    });
 }
 
 /// Names `block` in those `findings` of `subject` that it explains, or else adds its own finding.
@@ -67,7 +60,7 @@ fn add_to_findings(findings: &mut Vec<Finding>, subject: &ReportedObject, block:
             continue;
         }
         is_named = true;
-        if !finding.cause.contains(&denial.cause) {
+        if !includes(finding, denial) {
             finding.cause = format!("{}; {}", finding.cause, denial.cause);
             finding.fix.splice(0..0, denial.fix.clone());
         }
@@ -77,10 +70,15 @@ fn add_to_findings(findings: &mut Vec<Finding>, subject: &ReportedObject, block:
     }
 }
 
-fn add_once(findings: &mut Vec<Finding>, finding: Finding) {
-    if !findings.iter().any(|other| other.cause.contains(&finding.cause)) {
-        findings.push(finding);
+fn add_once(findings: &mut Vec<Finding>, denial: Finding) {
+    if !findings.iter().any(|other| includes(other, &denial)) {
+        findings.push(denial);
     }
+}
+
+/// Whether `finding` is `denial`, or a symptom that has got its fix.
+fn includes(finding: &Finding, denial: &Finding) -> bool {
+    finding == denial || (is_symptom(&finding.code) && denial.fix.iter().all(|fix| finding.fix.contains(fix)))
 }
 
 /// Whether `finding` of `route` says that connections to the backend of `block` fail.
@@ -91,40 +89,11 @@ fn explains(block: &TrafficBlock, route: &ReportedObject, finding: &Finding) -> 
     let is_on = |other: &ReportedObject| finding.object.kind == other.kind && finding.object.key() == other.key();
     let rule_path = format!("spec.rules[{rule}]");
     let is_on_rule = is_on(route) && finding.path.as_ref().is_some_and(|path| path.starts_with(&rule_path));
-    has_code(finding, &SYMPTOMS) && finding.severity != Severity::Info && (is_on(object) || is_on_rule)
-}
-
-/// Adds the first of `blocks` that concerns `row`, unless another problem decides its state.
-pub(super) fn add_to_row(row: &mut StatusRow, blocks: &[TrafficBlock]) {
-    let has_symptom = SYMPTOMS.iter().any(|symptom| row.code == Some(symptom.code()));
-    for block in blocks {
-        let finding = &block.denial.finding;
-        let is_at_parent = block.parent.as_ref().is_none_or(|parent| *parent == row.parent);
-        if !is_at_parent || block.is_contradicted || finding.severity == Severity::Info {
-            continue;
-        }
-        if row.state == ObjectState::Serving {
-            row.state = ObjectState::Warning;
-            row.layer = Some(LayerName::Warming);
-            row.why.clone_from(&finding.cause);
-            row.code = Some(finding.code.clone());
-            return;
-        }
-        if row.state == ObjectState::Unknown && row.code.is_none() {
-            row.why = format!("{}; warning: {}", row.why, finding.cause);
-            row.code = Some(finding.code.clone());
-            return;
-        }
-        if has_symptom && matches!(block.hop, BlockedHop::Backend { .. }) {
-            row.why = format!("{}; {}", row.why, finding.cause);
-            return;
-        }
-    }
+    is_symptom(&finding.code) && finding.severity != Severity::Info && (is_on(object) || is_on_rule)
 }
 
 /// Adds those `blocks` of `subject` that the request of `trace` meets.
-pub(super) fn add_to_trace(trace: &mut Trace, subject: &ReportedObject, blocks: &[TrafficBlock]) {
-    let as_cause = |finding: &Finding| Some(format!("{} ({})", finding.cause, finding.code));
+pub(in crate::client) fn add_to_trace(trace: &mut Trace, subject: &ReportedObject, blocks: &[TrafficBlock]) {
     for block in blocks {
         let has_passed = live_request_has_passed(trace, block).unwrap_or(block.is_contradicted);
         if !is_on_the_way(trace, block) || has_passed {
@@ -132,17 +101,8 @@ pub(super) fn add_to_trace(trace: &mut Trace, subject: &ReportedObject, blocks: 
         }
         if matches!(block.hop, BlockedHop::Listener { .. }) {
             add_once(&mut trace.listener_findings, block.denial.finding.clone());
-            continue;
-        }
-
-        let cause = trace
-            .findings
-            .iter()
-            .position(|finding| trace.cause == as_cause(finding));
-        add_to_findings(&mut trace.findings, subject, block);
-        if let Some(finding) = cause.and_then(|index| trace.findings.get(index)) {
-            trace.cause = as_cause(finding);
-            trace.fix.clone_from(&finding.fix);
+        } else {
+            add_to_findings(&mut trace.findings, subject, block);
         }
     }
 }

@@ -2,7 +2,6 @@
 
 mod address;
 mod cases;
-mod doubts;
 mod object_changes;
 
 use std::net::IpAddr;
@@ -13,14 +12,14 @@ use gateway_findings::query::ExplainKind;
 use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use gateway_plugin_input::input::Reader;
 use gateway_proto::v1::ClientTls;
-use gateway_reports::facts::ExplainContext;
+use gateway_trace::gaps;
 use gateway_trace::report::{LiveResult, Rating, Trace as Report};
 use gateway_trace::request::Request;
 
 use self::cases::{Expectation, TraceCase, TraceCaseResult};
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::trace::{ClientConnection, Trace};
-use crate::client::{AgentLocation, QueryClient, local, report_gaps};
+use crate::client::{AgentLocation, FileQueries, Queries, QueryClient, report_gaps};
 use crate::render::junit::junit;
 use crate::render::printer::Printer;
 use crate::render::trace::{case as case_as_text, trace as as_text};
@@ -30,8 +29,8 @@ const UNCHECKED_ROUTE_MAY_MATCH: &str = "a Route that wasn't checked may match t
 
 /// Where traces come from.
 enum TraceSource<'a> {
-    Files(&'a ExplainContext<'a>),
-    Agent(QueryClient<'a>),
+    Files(&'a FileQueries<'a>),
+    Agent(&'a QueryClient<'a>),
 }
 
 /// What is traced.
@@ -71,7 +70,7 @@ pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     match QueryClient::or_cluster_unless_files(&args.files, &args.agent, namespace, printer)? {
         Some(client) => {
             let client = client.with_other_controllers(&args.agent, namespace, &args.tree.gateway_class);
-            query.run(args, &TraceSource::Agent(client), printer)
+            query.run(args, &TraceSource::Agent(&client), printer)
         }
         None => trace_in_files(args, &query, reader, printer),
     }
@@ -122,7 +121,7 @@ fn trace_in_files(
         is_relevant,
         printer,
         |cluster, printer| {
-            match query.run(args, &TraceSource::Files(&cluster.context()), printer) {
+            match query.run(args, &TraceSource::Files(&FileQueries::new(cluster)), printer) {
                 // Several Gateways match in this cluster. The other clusters are still traced.
                 Err(Failure::Message {
                     exit: Exit::Usage,
@@ -159,7 +158,7 @@ impl TraceQuery {
         let Requests::Single(request) = &self.requests else {
             return true;
         };
-        match TraceSource::Files(&cluster.context()).trace(request, self.gateway.as_ref()) {
+        match FileQueries::new(cluster).trace(request, self.gateway.as_ref()) {
             Ok(report) => report.winner().is_some(),
             // Several Gateways of this cluster match. Tracing the request there reports that.
             Err(_) => true,
@@ -267,20 +266,19 @@ fn trace_request(
     tls: ClientTls,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let mut report = match source {
-        TraceSource::Agent(client) if args.via_address => {
-            let predicted = client.trace(request, gateway)?;
-            address::send(predicted, &tls, args.agent.connection.request_timeout)?
-        }
-        TraceSource::Agent(client) if args.live => {
-            let mut report = client.agent()?.send(request, gateway, tls, args.all_proxies)?;
-            report.bypassed_service = !report.live.is_empty() && has_service(client, &report);
-            report
-        }
-        _ => source.trace(request, gateway)?,
+    let report = match source {
+        TraceSource::Agent(client) if args.via_address => client.live_trace(|plain| {
+            let predicted = plain.trace(request, gateway)?;
+            address::send(predicted, &tls, args.agent.connection.request_timeout)
+        })?,
+        TraceSource::Agent(client) if args.live => client.live_trace(|_| {
+            let mut sent = client.agent()?.send(request, gateway, tls, args.all_proxies)?;
+            sent.bypassed_service = !sent.live.is_empty() && has_service(client, &sent);
+            Ok(sent)
+        })?,
+        _ => source.queries().trace(request, gateway)?,
     };
     if let TraceSource::Agent(client) = source {
-        client.add_pod_causes_to_trace(&args.agent.connection, &mut report);
         client.note_other_controllers(printer);
     }
     print(&report, args.output, args.all, printer)?;
@@ -405,8 +403,8 @@ fn parse_gateway(text: &str) -> Result<ObjectKey, Failure> {
 impl TraceSource<'_> {
     /// Why `report` rests on a partial result or an assumption about the files.
     fn why_undetermined(&self, report: &Report) -> Option<String> {
-        let Self::Files(context) = self else { return None };
-        doubts::why_undetermined(context, report)
+        let Self::Files(files) = self else { return None };
+        gaps::why_undetermined(&files.context, report)
     }
     /// Whether no Route matches in `report`, and one that wasn't checked may.
     fn may_have_another_route(&self, report: &Report) -> bool {
@@ -416,19 +414,15 @@ impl TraceSource<'_> {
     /// Whether the files may have Routes that couldn't be read, such as those of a remote chart.
     fn has_unchecked_routes(&self) -> bool {
         match self {
-            Self::Files(context) => context.sources.unknowns.routes.is_some(),
+            Self::Files(files) => files.context.sources.unknowns.routes.is_some(),
             Self::Agent(_) => false,
         }
     }
 
-    fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Report, Failure> {
-        match self {
-            Self::Agent(live) => live.trace(request, gateway),
-            Self::Files(context) => {
-                let mut report = local::trace(context, request, gateway)?;
-                doubts::end_at_approximate_route(context, &mut report);
-                Ok(report)
-            }
+    fn queries(&self) -> &dyn Queries {
+        match *self {
+            Self::Agent(client) => &**client,
+            Self::Files(files) => files,
         }
     }
 }
@@ -442,12 +436,16 @@ fn run_cases(
     printer: &mut Printer<'_>,
 ) -> Result<Vec<TraceCaseResult>, Failure> {
     let style = printer.style;
-    let mut results = Vec::new();
+    let mut requests = Vec::new();
     for case in cases {
         let request = case
             .request()
             .map_err(|why| Failure::new(Exit::BadInput, format!("{}: {why}", case.title())))?;
-        let trace = source.trace(&request, gateway)?;
+        requests.push(request);
+    }
+
+    let mut results = Vec::new();
+    for (case, trace) in cases.iter().zip(source.queries().traces(&requests, gateway)?) {
         let differences = case.expect.differences(&trace);
         match format {
             Format::Table | Format::Wide => printer.data(&case_as_text(case.title(), &trace, &differences, &style))?,

@@ -10,8 +10,8 @@ use gateway_reports::status::ObjectState;
 
 use crate::args::output::DocumentFormat;
 use crate::args::visual::graph::{Graph, GraphFormat};
-use crate::client::{QueryClient, local, report_gaps};
-use crate::commands::status::{api_targets, filter, filter_for_cluster, missing_objects, not_found_message};
+use crate::client::{FileQueries, Queries as _, QueryClient, report_gaps};
+use crate::commands::status::{api_targets, filter, missing_objects, not_found_message};
 use crate::render::graph::{dot, mermaid, tree};
 use crate::render::printer::Printer;
 use crate::repository::translation::{TranslatedCluster, TreeInput};
@@ -45,14 +45,15 @@ pub fn run(args: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
         NO_LIMIT
     };
 
+    let request = GraphRequest {
+        targets: api_targets(&filter),
+        namespace: filter.namespace.clone(),
+        limit,
+        selector: scope.selector.clone(),
+    };
     if let Some(client) = client {
         let client = client.with_other_controllers(agent, scope.namespace.as_deref(), &tree.gateway_class);
-        let drawn = client.graph(GraphRequest {
-            targets: api_targets(&filter),
-            namespace: filter.namespace.clone(),
-            limit,
-            selector: scope.selector.clone(),
-        })?;
+        let drawn = client.graph(request)?;
         client.note_other_controllers(printer);
         return show(&drawn, &filter, true, *output, printer);
     }
@@ -67,8 +68,7 @@ pub fn run(args: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
         every_cluster,
         printer,
         |cluster, printer| {
-            let filter = filter_for_cluster(&filter, cluster)?;
-            let drawn = local::graph(&cluster.context(), &filter, limit);
+            let drawn = FileQueries::new(cluster).graph(request.clone())?;
             show(&drawn, &filter, false, *output, printer)
         },
     )

@@ -47,9 +47,14 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
         printer.note("the files contain no Gateway, Route or policy: there is nothing to wait for");
         return Ok(Exit::Success);
     }
+    let started = Instant::now();
     let query = WaitQuery {
         client: &client,
-        connection: &args.agent.connection,
+        deadline: if args.timeout.is_zero() {
+            None
+        } else {
+            started.checked_add(args.timeout)
+        },
         agent: client.agent()?,
         targets: &targets,
         goal: args.goal,
@@ -57,17 +62,22 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
         observes: args.observe.is_some(),
     };
 
-    let started = Instant::now();
     let mut latest = query.first_poll()?;
     let mut step = StepProgress::start(goal_name(args.goal));
-    let ending = poll_until_end(&query, &mut latest, started, args.timeout, &mut step, printer);
+    let ending = poll_until_end(&query, &mut latest, &mut step, printer);
 
     match ending {
         Ending::Reached => {
             report_success(&query, &latest, started.elapsed(), step, printer);
-            client.note_other_controllers(printer);
+            if matches!(args.goal, Goal::Serving) {
+                client.note_other_controllers(printer);
+            }
             if let Some(period) = args.observe {
-                return observe_traffic(args, &client, &query, period, started.elapsed(), printer);
+                let ended = WaitQuery {
+                    deadline: Some(started),
+                    ..query
+                };
+                return observe_traffic(args, &ended, period, started.elapsed(), printer);
             }
             // For the table formats, the lines on stderr are enough.
             if !matches!(args.output, Format::Table | Format::Wide) {
@@ -91,7 +101,6 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
 /// Watches the traffic for `period` after a wait that took `waited`.
 fn observe_traffic(
     args: &Wait,
-    client: &QueryClient<'_>,
     query: &WaitQuery<'_>,
     period: Duration,
     waited: Duration,
@@ -117,7 +126,6 @@ fn observe_traffic(
         }
         exit = exit.and(report_final_state(query, &latest, printer));
     }
-    client.add_pod_causes(&args.agent.connection, &mut latest.reports);
 
     if let Some(format) = args.output.document() {
         let mut documents = Vec::new();
@@ -210,12 +218,10 @@ enum Ending {
     TimedOut,
 }
 
-/// Updates `latest` and shows its progress in `step` until the wait is over. A `timeout` of zero means none.
+/// Updates `latest` and shows its progress in `step` until the wait is over.
 fn poll_until_end(
     query: &WaitQuery<'_>,
     latest: &mut PollResult,
-    started: Instant,
-    timeout: Duration,
     step: &mut StepProgress,
     printer: &mut Printer<'_>,
 ) -> Ending {
@@ -239,7 +245,7 @@ fn poll_until_end(
             step.update(&progress_line(&latest.progress, &latest.reports), printer);
             shown_progress.clone_from(&latest.progress);
         }
-        if !timeout.is_zero() && started.elapsed() >= timeout {
+        if query.is_overdue() {
             return Ending::TimedOut;
         }
 
@@ -290,7 +296,6 @@ fn explain_unfinished(
             unfinished.push(report);
         }
     }
-    client.add_pod_causes(&args.agent.connection, &mut unfinished);
     client.note_other_controllers(printer);
     print(&unfinished, args.output, printer)
 }
@@ -298,7 +303,8 @@ fn explain_unfinished(
 /// The query that is repeated.
 struct WaitQuery<'a> {
     client: &'a QueryClient<'a>,
-    connection: &'a ConnectionFlags,
+    /// When the wait is over at the latest.
+    deadline: Option<Instant>,
     agent: &'a RunningAgent<'a>,
     targets: &'a [WaitTarget],
     goal: Goal,
@@ -327,16 +333,15 @@ impl PollResult {
 impl WaitQuery<'_> {
     fn poll(&self, check_freshness: bool) -> Result<PollResult, Failure> {
         let questions: Vec<ExplainQuery> = self.targets.iter().map(|target| target.question.clone()).collect();
-        let (reports, freshness) = self.agent.reports(&questions, check_freshness)?;
-        let result = self.judge(reports, freshness);
-        if !result.is_done() || !matches!(self.goal, Goal::Serving) {
-            return Ok(result);
-        }
+        let (reports, freshness) = self.client.poll(&questions, check_freshness, |reports, freshness| {
+            let result = self.judge(reports.to_vec(), freshness.clone());
+            result.is_done() || result.has_failure() || self.is_overdue()
+        })?;
+        Ok(self.judge(reports, freshness))
+    }
 
-        // NetworkPolicies can only add warnings, so they aren't read while the wait continues for another reason.
-        let mut reports = result.reports;
-        self.client.add_network_policies(self.connection, &mut reports);
-        Ok(self.judge(reports, result.freshness))
+    fn is_overdue(&self) -> bool {
+        self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
     }
 
     fn judge(&self, reports: Vec<Report>, freshness: Freshness) -> PollResult {
