@@ -93,6 +93,11 @@ prometheus=$(hack/tools.py get prometheus)
 kubectl=$(hack/tools.py get kubectl)
 ln -sf "$prometheus" "$target/cluster/bin/prometheus"
 ln -sf "$kubectl" "$target/cluster/bin/kubectl"
+# Only a long test in the local cluster runs Traefik.
+if [ "$which" = "a cluster made on this machine" ] && [[ " $* " != *" --quick "* ]]; then
+  traefik=$(hack/tools.py get traefik)
+  ln -sf "$traefik" "$target/cluster/bin/traefik"
+fi
 was_up=$(hack/cluster.sh is-up)
 timed hack/cluster.sh up
 timed hack/cluster.sh images

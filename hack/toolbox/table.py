@@ -153,6 +153,7 @@ TOOLS = [
         sources=(Conda("kubernetes-server=1.34.3 kubernetes-node=1.34.3 coredns=1.8.4"),),
         otherwise="tests/cluster-tools/cluster build",
     ),
+    Tool("traefik", sources=(Conda("traefik=3.7.1"),), otherwise="brew install traefik"),
     Tool(
         "krew",
         sources=(GoModule("sigs.k8s.io/krew@v0.4.3", "h1:nvV4ifUM+wuy8ITy32FAib240lXSbMeHOxizqVy6+U0=", "./cmd/krew"),),

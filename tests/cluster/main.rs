@@ -36,6 +36,7 @@ mod rollout;
 mod security;
 mod suite;
 mod take_over;
+mod traefik;
 mod transcript;
 mod transitions;
 mod upgrade;
@@ -260,6 +261,9 @@ fn tests() -> Vec<Test> {
         cluster_test!("take_over", take_over::take_over_and_restore_fail_no_request),
         cluster_test!("upgrade", upgrade::upgrade_from_a_release_keeps_quarantine_and_backup),
         cluster_test!("uninstall", install::uninstall_keeps_what_the_user_owns),
+        cluster_test!("traefik", traefik::commands_agree_with_the_responses_of_traefik)
+            .long()
+            .local_only(),
     ]
 }
 

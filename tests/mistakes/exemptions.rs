@@ -36,6 +36,7 @@ const WITHOUT_A_MISTAKE: &[(&str, &str)] = &[
     ),
     ("EGX-2291", "advice about a field that works"),
     ("EGX-2292", "advice about a value that works"),
+    ("EGX-2231", "only in the cluster of another controller"),
     ("EGX-4105", "only without an agent"),
     ("EGX-6106", "only without an agent"),
     ("EGX-6107", "only without an agent"),

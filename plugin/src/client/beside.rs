@@ -36,7 +36,11 @@ pub(super) struct AgentBesideOthers<'a> {
 
 /// Whether the agent says that it doesn't serve the object of `row`, or that parent of it.
 fn is_left_to_others(row: &StatusRow) -> bool {
-    row.state == ObjectState::Foreign || row.code == Some(PARENT_KIND_NOT_SERVED.code())
+    is_unserved(row.state, row.code.as_deref())
+}
+
+fn is_unserved(state: ObjectState, code: Option<&str>) -> bool {
+    state == ObjectState::Foreign || code == Some(PARENT_KIND_NOT_SERVED.code().as_str())
 }
 
 impl AgentBesideOthers<'_> {
@@ -60,22 +64,26 @@ impl AgentBesideOthers<'_> {
 
     /// `ours`, which is the agent's trace of `request`, or the trace at another controller if that gets further.
     fn with_their_trace(&self, ours: Trace, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
-        if ours.winner().is_some() || !self.has_their_gateway()? {
+        if ours.winner().is_some() || !self.may_have_theirs(&[ExplainKind::Gateway])? {
             return Ok(ours);
         }
         let theirs = self.cluster.trace_at_other_controller(request, gateway)?;
         Ok(theirs.unwrap_or(ours))
     }
 
-    /// Whether the agent lists a Gateway that it doesn't serve. It leaves out those that the user may not list.
-    fn has_their_gateway(&self) -> Result<bool, Failure> {
-        let gateways = self.agent.status(StatusRequest {
-            targets: vec![target(ExplainKind::Gateway, "", None)],
+    /// Whether the user names a class, or the agent lists an object of `kinds` that it doesn't serve. It leaves out
+    /// those that the user may not list.
+    fn may_have_theirs(&self, kinds: &[ExplainKind]) -> Result<bool, Failure> {
+        if self.cluster.has_named_class() {
+            return Ok(true);
+        }
+        let listed = self.agent.status(StatusRequest {
+            targets: kinds.iter().map(|kind| target(*kind, "", None)).collect(),
             namespace: None,
             selector: String::new(),
             at_once: true,
         })?;
-        Ok(gateways.items.iter().any(is_left_to_others))
+        Ok(listed.items.iter().any(is_left_to_others))
     }
 }
 
@@ -115,11 +123,23 @@ impl Queries for AgentBesideOthers<'_> {
     }
 
     fn graph(&self, request: GraphRequest) -> Result<Graph, Failure> {
-        self.agent.graph(request)
+        let ours = self.agent.graph(request.clone())?;
+        if !ours
+            .nodes
+            .iter()
+            .any(|node| is_unserved(node.state, node.code.as_deref()))
+        {
+            return Ok(ours);
+        }
+        self.cluster.graph_beside(&request, ours)
     }
 
     fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
-        self.agent.preview(objects)
+        let ours = self.agent.preview(objects)?;
+        if !self.may_have_theirs(&[ExplainKind::GatewayClass, ExplainKind::Gateway])? {
+            return Ok(ours);
+        }
+        self.cluster.preview_beside(objects, Some(ours))
     }
 
     fn proxies(&self, request: ProxiesRequest) -> Result<ProxyList, Failure> {

@@ -395,6 +395,11 @@ catalogue! {
         "Both settings are valid, but Envoy applies the other one first. For example, a per-try timeout is longer than \
          the request timeout, or a request buffer turns off WebSockets. The other setting can be a default.",
         "Change one of the two settings that the finding names.";
+    FEATURE_NOT_SUPPORTED = 2231, Warning, "The GatewayClass doesn't list a feature",
+        GatewayApi, Lasting, Mistake, rests on [], means [],
+        "Only reported for another controller's HTTPRoute in a cluster. A field needs an optional feature that \
+         `status.supportedFeatures` of the class lacks. The controller may accept the Route, and still ignore the field or fail requests.",
+        "Remove the field, or use a controller version that supports the feature.";
     CERTIFICATE_NOT_OPTIONAL = 2262, Warning, "An optional client certificate is required",
         Envoy, Lasting, Mistake, rests on [], means [],
         "With `subjectAltNames`, `certificateHashes` or `spkiHashes`, Envoy rejects clients without a certificate, even in mode \

@@ -29,7 +29,7 @@ use gateway_reports::facts::visibility::VisibleObjects;
 use gateway_resources::Resources;
 
 use self::overlay::Overlay;
-use self::report::Preview;
+use self::report::{AppliedObject, Preview};
 
 /// What a preview assumes if there are extension servers.
 pub const WITHOUT_EXTENSION_SERVERS: &str =
@@ -52,55 +52,72 @@ pub fn preview_with(
     config: &Config,
     nameable: &VisibleObjects,
 ) -> Preview {
-    preview_from(cache, before, objects, config, nameable, &Sources::default())
+    let translations = Translations::new(cache, before, objects, config);
+    let sources = Sources::default();
+    let context = |outcome| ExplainContext::new(outcome, &sources, None).with_visibility(nameable.clone());
+    translations.compare(&context(&translations.current), &context(&translations.proposed))
 }
 
-/// Like `preview_with`, for objects `before` that were read from `sources`.
-pub fn preview_from(
-    mut cache: pipeline::Cache,
-    before: &Resources,
-    objects: &[AnyObject],
-    config: &Config,
-    nameable: &VisibleObjects,
-    sources: &Sources,
-) -> Preview {
-    let Overlay {
-        resources,
-        applied,
-        mut assumed,
-    } = overlay::apply_manifests(before, objects);
-    let has_servers = !config.extension_servers.is_empty();
-    if has_servers {
-        assumed.push(WITHOUT_EXTENSION_SERVERS.to_owned());
-    }
+/// The translations of some objects without and with manifests.
+#[derive(Debug)]
+pub struct Translations {
+    /// Without the manifests.
+    pub current: PipelineOutput,
+    /// With them.
+    pub proposed: PipelineOutput,
+    applied: Vec<AppliedObject>,
+    assumed: Vec<String>,
+}
 
-    // Both translations share the cache, so what doesn't change is the same object in both. With extension servers,
-    // the cache is reset, since output that waits for a server would stay stale.
-    let mut translate = |resources: &Resources| {
+impl Translations {
+    /// Translates `before`, and the result of applying `objects` on top of it.
+    pub fn new(mut cache: pipeline::Cache, before: &Resources, objects: &[AnyObject], config: &Config) -> Self {
+        let Overlay {
+            resources,
+            applied,
+            mut assumed,
+        } = overlay::apply_manifests(before, objects);
+        let has_servers = !config.extension_servers.is_empty();
         if has_servers {
-            cache = pipeline::Cache::default();
+            assumed.push(WITHOUT_EXTENSION_SERVERS.to_owned());
         }
-        pipeline::run(resources, config, &mut cache)
-    };
-    let current = translate(before);
-    let mut proposed = translate(&resources);
-    if let Some(with_responses) = with_assumed_fetches(&proposed, &mut assumed) {
-        proposed = translate(&with_responses);
+
+        // Both translations share the cache, so what doesn't change is the same object in both. With extension servers,
+        // the cache is reset, since output that waits for a server would stay stale.
+        let mut translate = |resources: &Resources| {
+            if has_servers {
+                cache = pipeline::Cache::default();
+            }
+            pipeline::run(resources, config, &mut cache)
+        };
+        let current = translate(before);
+        let mut proposed = translate(&resources);
+        if let Some(with_responses) = with_assumed_fetches(&proposed, &mut assumed) {
+            proposed = translate(&with_responses);
+        }
+
+        Self {
+            current,
+            proposed,
+            applied,
+            assumed,
+        }
     }
 
-    let current = ExplainContext::new(&current, sources, None).with_visibility(nameable.clone());
-    let proposed = ExplainContext::new(&proposed, sources, None).with_visibility(nameable.clone());
-    let (requests, untried) = requests::changes(&current, &proposed);
-    Preview {
-        objects: applied,
-        findings: findings::compare_findings(&current, &proposed, &requests),
-        statuses: statuses::changes(&current, &proposed, config),
-        resources: resource_changes::changes(current.outcome, proposed.outcome),
-        requests,
-        untried,
-        access: Some(access::changes(current.outcome, proposed.outcome)),
-        assumed,
-        ..Preview::new()
+    /// The preview, given a context for each of the two translations.
+    pub fn compare(&self, current: &ExplainContext<'_>, proposed: &ExplainContext<'_>) -> Preview {
+        let (requests, untried) = requests::changes(current, proposed);
+        Preview {
+            objects: self.applied.clone(),
+            findings: findings::compare_findings(current, proposed, &requests),
+            statuses: statuses::changes(current, proposed, &self.proposed.config),
+            resources: resource_changes::changes(current.outcome, proposed.outcome),
+            requests,
+            untried,
+            access: Some(access::changes(current.outcome, proposed.outcome)),
+            assumed: self.assumed.clone(),
+            ..Preview::new()
+        }
     }
 }
 

@@ -12,6 +12,8 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::listener::tcp::TcpListener;
 use gateway_ir::xds::Xds;
 use gateway_reports::facts::ExplainContext;
+use gateway_reports::foreign::ports::{ClientTarget, PortMapping};
+use gateway_reports::foreign::published::Published;
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment, RouteKind};
 
 use crate::request::{Protocol, Request};
@@ -124,6 +126,7 @@ struct ListenerFit {
     accepts_protocol: bool,
     has_address: bool,
     route: Option<RouteFit>,
+    is_port_known: bool,
     server_name_specificity: Option<usize>,
     host_specificity: Option<usize>,
     is_http: bool,
@@ -141,11 +144,13 @@ impl ListenerFit {
         } else {
             None
         };
+        let mapping = client_target(request).mapping(&context.outcome.resources, &candidate.entry.gateway);
         Self {
             agrees_on_tls: candidate.secure == request.secure,
             accepts_protocol: request.protocol.is_http() || !candidate.is_http,
             has_address: has_address(context, &candidate.entry.ir_key, &request.address),
             route: routed.fit_at(candidate),
+            is_port_known: !matches!(mapping, PortMapping::Assumed(_)),
             server_name_specificity,
             host_specificity: candidate.specificity_for(request.host()),
             is_http: candidate.is_http,
@@ -225,7 +230,9 @@ pub(crate) fn find_entry_point(
     };
     let on_port: Vec<&Candidate<'_>> = candidates
         .iter()
-        .filter(|candidate| candidate.external_port == request.port)
+        .filter(|candidate| {
+            i32::try_from(candidate.external_port) == Ok(listener_port(context, &candidate.entry.gateway, request))
+        })
         .collect();
 
     if let Some(missing) = missing_listener_with_better_route(context, request, &routed, &on_port) {
@@ -301,6 +308,7 @@ fn best_listener(
 /// The Gateways that a Route for the request's host and port refers to, each with its best Route.
 fn route_fits(context: &ExplainContext<'_>, request: &Request) -> BTreeMap<ObjectKey, RouteFit> {
     let mut fits = BTreeMap::new();
+    let mut ports = BTreeMap::new();
     for route in context.outcome.translation.routes.values() {
         if (route.kind == RouteKind::Udp) != (request.protocol == Protocol::Udp) {
             continue;
@@ -312,7 +320,10 @@ fn route_fits(context: &ExplainContext<'_>, request: &Request) -> BTreeMap<Objec
             else {
                 continue;
             };
-            let fit = fit_as_attached(route, parent, request).or_else(|| fit_as_written(context, route, request));
+            let port = *ports
+                .entry(gateway)
+                .or_insert_with(|| listener_port(context, gateway, request));
+            let fit = fit_as_attached(route, parent, port, request).or_else(|| fit_as_written(context, route, request));
             if let Some(fit) = fit {
                 let best = fits.entry(gateway.clone()).or_insert(fit);
                 *best = fit.max(*best);
@@ -322,11 +333,11 @@ fn route_fits(context: &ExplainContext<'_>, request: &Request) -> BTreeMap<Objec
     fits
 }
 
-/// How well `route` fits at the listeners of `parent` that have the request's port.
-fn fit_as_attached(route: &RouteFragment, parent: &ParentDecision, request: &Request) -> Option<RouteFit> {
+/// How well `route` fits at the listeners of `parent` that have `port`.
+fn fit_as_attached(route: &RouteFragment, parent: &ParentDecision, port: i32, request: &Request) -> Option<RouteFit> {
     let specificity = parent
         .attachments()
-        .filter(|(listener, _, _)| u32::try_from(listener.port) == Ok(request.port))
+        .filter(|(listener, _, _)| listener.port == port)
         .filter_map(|(_, hostnames, _)| route_specificity(route.kind, hostnames, request))
         .max()?;
     Some(RouteFit {
@@ -410,7 +421,7 @@ pub(crate) fn invalid_listener(
 ) -> Option<EntryPoint> {
     let is_for_request = |listener: &Listener| {
         let has_transport = (listener.protocol == ProtocolType::Udp) == (request.protocol == Protocol::Udp);
-        has_port(listener, request) && has_transport && accepts_name(listener, request)
+        has_transport && accepts_name(listener, request)
     };
 
     let fleets = context.outcome.translation.fleets.values();
@@ -419,7 +430,11 @@ pub(crate) fn invalid_listener(
         if selected.is_some_and(|selected| *selected != key) {
             continue;
         }
-        let mut unready = gateway.listeners.iter().filter(|listener| !listener.ready);
+        let port = listener_port(context, &key, request);
+        let mut unready = gateway
+            .listeners
+            .iter()
+            .filter(|listener| !listener.ready && listener.listener.port == port);
         if let Some(invalid) = unready.find(|unready| is_for_request(&unready.listener)) {
             return Some(EntryPoint {
                 ir_key: Arc::clone(&gateway.ir_key),
@@ -439,8 +454,9 @@ fn unserved_gateway(
     request: &Request,
     selected: Option<&ObjectKey>,
 ) -> Option<ObjectKey> {
-    let is_for_request =
-        |listener: &Listener| has_port(listener, request) && (selected.is_some() || accepts_name(listener, request));
+    let is_for_request = |listener: &Listener| {
+        u32::try_from(listener.port) == Ok(request.port) && (selected.is_some() || accepts_name(listener, request))
+    };
 
     let mut unserved = Vec::new();
     for gateway in context.outcome.resources.gateways().iter() {
@@ -455,8 +471,26 @@ fn unserved_gateway(
     context.visible("gateways", unserved.into_iter()).into_iter().next()
 }
 
-fn has_port(listener: &Listener, request: &Request) -> bool {
-    u32::try_from(listener.port) == Ok(request.port)
+/// What the client of `request` connects to.
+pub(crate) fn client_target(request: &Request) -> ClientTarget<'_> {
+    ClientTarget {
+        port: i32::try_from(request.port).unwrap_or_default(),
+        host: if request.secure { request.sni() } else { request.host() },
+        is_secure: request.secure,
+        is_udp: request.protocol == Protocol::Udp,
+    }
+}
+
+/// The port of the listeners of `gateway` that `request` is for.
+fn listener_port(context: &ExplainContext<'_>, gateway: &ObjectKey, request: &Request) -> i32 {
+    client_target(request).listener_port(&context.outcome.resources, gateway)
+}
+
+/// Whether a Route for the host of `request` refers to `gateway`, whether or not it is attached.
+pub(crate) fn has_route_for_host(context: &ExplainContext<'_>, gateway: &ObjectKey, request: &Request) -> bool {
+    route_fits(context, request)
+        .get(gateway)
+        .is_some_and(|fit| fit.specificity > 0)
 }
 
 /// Whether the listener's hostname matches the server name of `request`, or its host if there is no TLS.
@@ -488,7 +522,7 @@ fn has_address(context: &ExplainContext<'_>, ir_key: &str, address: &str) -> boo
         && fleet
             .gateways
             .iter()
-            .any(|gateway| has_address_in_spec(context, &gateway.gateway.key(), address))
+            .any(|gateway| declares_address(context, &gateway.gateway.key(), address))
     {
         return true;
     }
@@ -498,13 +532,15 @@ fn has_address(context: &ExplainContext<'_>, ir_key: &str, address: &str) -> boo
     }
 }
 
-fn has_address_in_spec(context: &ExplainContext<'_>, gateway: &ObjectKey, address: &str) -> bool {
+fn declares_address(context: &ExplainContext<'_>, gateway: &ObjectKey, address: &str) -> bool {
     let Some(gateway) = context.outcome.resources.gateways().get(gateway) else {
         return false;
     };
-    gateway
-        .spec
-        .addresses
-        .iter()
-        .any(|requested| requested.value.as_deref() == Some(address))
+    let published = Published::Addresses.of(&gateway.metadata).unwrap_or_default();
+    published.contains(&address)
+        || gateway
+            .spec
+            .addresses
+            .iter()
+            .any(|requested| requested.value.as_deref() == Some(address))
 }

@@ -4,22 +4,27 @@
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::assumed::ASSUMED_ADDRESS;
-use gateway_findings::columns::{Columns, Effect};
+use gateway_findings::catalogue::{FEATURE_NOT_SUPPORTED, USELESS_REDIRECT, has_code};
+use gateway_findings::columns::{Basis, Columns, Effect};
 use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Finding, LayerName, ReportedObject, Severity, Verdict};
+use gateway_reports::diagnose;
 use gateway_reports::facts::{ExplainContext, items_at, value_at};
 use gateway_reports::foreign::layers::{
-    adopted_route, at_parent, gateway_of, has_unknown_filter, of_listener, owner_of,
+    adopted_route, at_parent, gateway_of, has_statuses, has_unknown_filter, of_listener, owner_of,
 };
 use gateway_reports::foreign::owners::Owner;
+use gateway_reports::foreign::ports::PortMapping;
+use gateway_reports::foreign::published::Published;
 use gateway_reports::subjects::rule::is_of_rule;
-use gateway_translate::decision::{FaultCondition, ParentOutcome, RouteFragment};
+use gateway_translate::decision::{FaultCondition, ParentOutcome, RouteFragment, RouteKind};
 use gateway_translate::engine::assembly::RouteId;
 
 use crate::cause::with_cause;
-use crate::entry_point::hostname_specificity;
+use crate::entry_point::{client_target, has_route_for_host, hostname_specificity};
 use crate::report::{ExpectedResponse, RouteCandidate, Trace};
+use crate::request::Request;
 
 /// The trace that gets further: `ours`, in which no Route takes the request, or `theirs` at another controller.
 pub(crate) fn choose(context: &ExplainContext<'_>, ours: Trace, theirs: Trace) -> Trace {
@@ -27,7 +32,13 @@ pub(crate) fn choose(context: &ExplainContext<'_>, ours: Trace, theirs: Trace) -
         let has_own_gateway = !context.outcome.translation.fleets.is_empty();
         return if has_own_gateway { ours } else { theirs };
     };
-    let progress = |trace: &Trace| (trace.winner().is_some(), trace.host.is_some(), trace.gateway.is_some());
+    let progress = |trace: &Trace| {
+        let is_meant = trace
+            .gateway
+            .as_ref()
+            .map(|entered| has_route_for_host(context, &entered.object_key(), &trace.request));
+        (trace.winner().is_some(), trace.host.is_some(), is_meant)
+    };
     match owner_of(context, ObjectKind::Gateway, &gateway) {
         Some(owner) if progress(&theirs) > progress(&ours) => for_owner(context, &owner, &gateway, theirs),
         _ => ours,
@@ -39,14 +50,37 @@ fn for_owner(context: &ExplainContext<'_>, owner: &Owner, gateway: &ObjectKey, m
     trace.controller = Some(owner.label.clone());
     trace.findings = findings(&layers, &trace);
     remove_envoy_details(context, &mut trace);
+    let port_doubt = add_address(context, gateway, &mut trace);
+    if let Some((old, new)) = trace
+        .answer
+        .location
+        .clone()
+        .zip(public_location(context, gateway, &trace))
+    {
+        trace.answer.text = trace.answer.text.replace(&old, &new);
+        trace.answer.location = Some(new);
+    }
+    if trace.winner().is_some()
+        && let Some(finding) = refusal(context, &layers)
+    {
+        trace.answer = ExpectedResponse::without_status("the Gateway doesn't serve this Route");
+        trace.backends.clear();
+        trace.sent = None;
+        trace = with_cause(&finding, trace);
+        trace.findings = vec![finding];
+    }
 
     let failure = trace
         .findings
         .iter()
-        .find(|finding| !Columns::of_code(&finding.code).means(Effect::RuleStillServes))
+        .filter(|finding| !has_code(finding, &[FEATURE_NOT_SUPPORTED]))
+        .find(|finding| {
+            let is_loop = trace.answer.location.is_some() && has_code(finding, &[USELESS_REDIRECT]);
+            is_loop || !Columns::of_code(&finding.code).means(Effect::RuleStillServes)
+        })
         .cloned();
     let is_failure_confirmed = !trace.succeeds() && layers.iter().any(|layer| layer.verdict == Verdict::No);
-    let mut doubt = why_match_is_unknown(context, owner, gateway, &trace);
+    let mut doubt = why_match_is_unknown(context, owner, gateway, &trace).or(port_doubt);
     match failure {
         Some(finding) if !trace.succeeds() => trace = with_cause(&finding, trace),
         _ if is_specified(&trace) => {}
@@ -58,7 +92,7 @@ fn for_owner(context: &ExplainContext<'_>, owner: &Owner, gateway: &ObjectKey, m
         }
     }
 
-    let is_certain = owner.is_named && (context.cluster_read().is_none() || is_failure_confirmed);
+    let is_certain = owner.is_named && (!has_statuses(context) || is_failure_confirmed);
     if doubt.is_none() && !is_certain {
         doubt = Some(why_unconfirmed(owner, &layers));
     }
@@ -66,6 +100,81 @@ fn for_owner(context: &ExplainContext<'_>, owner: &Owner, gateway: &ObjectKey, m
         unknown: doubt,
         ..trace
     }
+}
+
+/// Why the controller refuses the whole Route that has these `layers`. A missing grant only breaks its own rule.
+fn refusal(context: &ExplainContext<'_>, layers: &[LayerResult]) -> Option<Finding> {
+    let attachment = layers.first()?;
+    let problem = attachment.problems.first()?;
+    let is_refused =
+        has_statuses(context) && attachment.verdict == Verdict::No && !problem.columns().rests_on(Basis::Grant);
+    is_refused.then(|| problem.clone().into())
+}
+
+/// Adds how the client reaches the listener of `gateway`. Returns why it may not.
+fn add_address(context: &ExplainContext<'_>, gateway: &ObjectKey, trace: &mut Trace) -> Option<String> {
+    let copy = &context.adopted()?.outcome.resources;
+    let addresses = Published::Addresses.of(&copy.gateways().get(gateway)?.metadata)?;
+    trace.addresses = addresses.into_iter().map(str::to_owned).collect();
+
+    let port = trace.request.port;
+    match client_target(&trace.request).mapping(copy, gateway) {
+        PortMapping::Same => None,
+        PortMapping::Forwarded(service, target) => {
+            trace.changes.insert(
+                0,
+                format!("Service {service} forwards port {port} to the listener's port {target}"),
+            );
+            None
+        }
+        PortMapping::Assumed(target) => Some(format!(
+            "port {port} is assumed to lead to the listener's port {target}: no Service shows the Gateway's ports"
+        )),
+        // A preview makes its requests from the ports of the listeners.
+        PortMapping::Internal(service, public) => has_statuses(context)
+            .then(|| format!("Service {service} exposes this listener on port {public}, not {port}")),
+    }
+}
+
+/// The location of the redirect of `trace`, if its client doesn't use the listener's port and the rule sets no port.
+fn public_location(context: &ExplainContext<'_>, gateway: &ObjectKey, trace: &Trace) -> Option<String> {
+    let location = Request::parse("GET", trace.answer.location.as_deref()?, &[], None).ok()?;
+    let winner = trace.winner()?;
+    let route = route_of(context, winner)?;
+    let manifest = context.route_manifest(route.kind, &route.key);
+    let filters = items_at(&manifest, &format!("spec.rules[{}].filters", winner.rule?));
+    let redirect = filters.iter().find_map(|filter| filter.get("requestRedirect"))?;
+    let target = client_target(&trace.request);
+    if redirect.get("port").is_some()
+        || target.listener_port(&context.adopted()?.outcome.resources, gateway) == target.port
+    {
+        return None;
+    }
+
+    let (scheme, default_port) = if location.secure { ("https", 443) } else { ("http", 80) };
+    let mut authority = location.host().to_owned();
+    if redirect.get("scheme").is_none() && target.port != default_port {
+        authority = format!("{authority}:{}", target.port);
+    }
+    Some(format!("{scheme}://{authority}{}", location.path))
+}
+
+/// The attachment layer of an HTTPRoute that names `host`, and that no listener accepts.
+fn refused_route_for(context: &ExplainContext<'_>, host: &str) -> Option<LayerResult> {
+    for (id, copy) in &context.adopted()?.outcome.translation.routes {
+        if id.kind == RouteKind::Http
+            && let Some(route) = context.outcome.resources.http_routes().get(&id.key)
+            && route.spec.hostnames.iter().any(|name| name == host)
+            && copy.parents.iter().all(|parent| parent.attachments().next().is_none())
+            && let Some(attachment) = diagnose(context, ExplainKind::Route(id.kind), &id.key)
+                .into_iter()
+                .next()
+            && attachment.verdict == Verdict::No
+        {
+            return Some(attachment);
+        }
+    }
+    None
 }
 
 /// Whether Gateway API defines the answer of `trace`, which has no finding that explains it.
@@ -85,10 +194,16 @@ fn route_of<'a>(context: &ExplainContext<'a>, candidate: &RouteCandidate) -> Opt
     context.outcome.translation.routes.get(&id).map(|route| &**route)
 }
 
-/// The layers of the Route that takes the request, or else of the listener.
+/// The layers of the Route that takes the request or is meant to, or else of the listener.
 fn traced_layers(context: &ExplainContext<'_>, gateway: &ObjectKey, trace: &Trace) -> Option<Vec<LayerResult>> {
     let listener = format!("{gateway}/{}", trace.listener);
     let Some(winner) = trace.winner() else {
+        if trace.host.is_none()
+            && trace.answer.status == Some(404)
+            && let Some(attachment) = refused_route_for(context, trace.request.host())
+        {
+            return Some(vec![attachment]);
+        }
         let gateway = context.adopted()?.outcome.translation.gateway(gateway)?;
         return of_listener(context, gateway, gateway.listener(&listener)?);
     };
@@ -178,6 +293,15 @@ fn why_match_is_unknown(
         && has_unknown_filter(context, route, winner.rule.unwrap_or_default())
     {
         return Some(format!("the rule has a filter that only {label} knows"));
+    }
+
+    if trace.succeeds()
+        && trace
+            .findings
+            .iter()
+            .any(|finding| has_code(finding, &[FEATURE_NOT_SUPPORTED]) && finding.acknowledged.is_none())
+    {
+        return Some(format!("the rule needs a feature that {label} doesn't list"));
     }
 
     for candidate in &trace.considered {

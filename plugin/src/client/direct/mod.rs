@@ -1,10 +1,13 @@
 //! Answers queries without an agent: reads a cluster's objects with the user's permissions, and translates them.
 
 pub(super) mod absence;
+mod joined_graph;
 mod proxies;
 mod service;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod traefik_tests;
 mod translated_cluster;
 
 use std::cell::RefCell;
@@ -28,6 +31,7 @@ use gateway_inspect::levels::LogLevelList;
 use gateway_inspect::resources::ResourceList;
 use gateway_inspect::traffic::UnresponsiveProxy;
 use gateway_ir::values::regular_expression::cache::ExpressionCache;
+use gateway_offline::cluster::foreign_preview::{JudgedCluster, is_left_to_others};
 use gateway_offline::cluster::preview::preview;
 use gateway_offline::cluster::trace::with_uncertainty;
 use gateway_offline::other_controllers;
@@ -145,6 +149,52 @@ impl<'a> DirectClient<'a> {
         Ok(trace.controller.is_some().then_some(trace))
     }
 
+    /// Whether `--gateway-class` names a class.
+    pub(super) fn has_named_class(&self) -> bool {
+        self.named_classes.is_some_and(|named| !named.is_empty())
+    }
+
+    /// The graph `of_agent` for `request`, with the parts of other controllers from the cluster. No proxy is queried.
+    pub(super) fn graph_beside(&self, request: &GraphRequest, of_agent: Graph) -> Result<Graph, Failure> {
+        let (loaded, filter) = self.selected(&request.targets, request.namespace.as_ref(), &request.selector)?;
+        let live = LiveEvidence::default();
+        let context = loaded.context(Some(&live));
+        let of_cluster = local::graph(&context, &filter, request.limit);
+        Ok(joined_graph::join(of_agent, of_cluster, |object| {
+            is_left_to_others(&context, object)
+        }))
+    }
+
+    /// The preview of `objects`. If there is one `of_agent`, the cluster only adds the part about other controllers.
+    pub(super) fn preview_beside(&self, objects: &[AnyObject], of_agent: Option<Preview>) -> Result<Preview, Failure> {
+        let mut named = Vec::new();
+        let mut manifests = Vec::new();
+        for object in objects {
+            named.push((object.row(), object.key()));
+            manifests.push((object.row(), manifest(object)?));
+        }
+        let loaded = self.loaded(named, &manifests)?;
+
+        let has_agent = of_agent.is_some();
+        let reading = loaded.sources.cluster.clone().unwrap_or_default();
+        let (mut previewed, unknown) = match self.named_classes {
+            Some(named_classes) => {
+                let cluster = JudgedCluster {
+                    outcome: &loaded.outcome,
+                    reading: &reading,
+                    objects: &loaded.stored.objects,
+                    named_classes,
+                };
+                cluster.preview(objects, of_agent)
+            }
+            None => preview(&loaded.outcome, &reading, objects),
+        };
+        if !has_agent || !unknown.is_empty() {
+            previewed.source = self.source(&loaded, unknown);
+        }
+        Ok(previewed)
+    }
+
     /// The failure of a query that needs an agent.
     pub(super) fn needs_agent(&self) -> Failure {
         self.absence.failure.clone()
@@ -156,7 +206,7 @@ impl<'a> DirectClient<'a> {
         self.fleets.take();
     }
 
-    /// What replacing the running controller would change; `None` if that is an agent already.
+    /// What replacing the running controller would change; `None` if that is an agent already, or no Envoy Gateway.
     ///
     /// # Errors
     /// When the API server can't be queried.
@@ -165,6 +215,9 @@ impl<'a> DirectClient<'a> {
             return Ok(None);
         }
         let loaded = self.loaded(Vec::new(), &[])?;
+        if loaded.needs_no_configuration {
+            return Ok(None);
+        }
         if let Some(why) = &loaded.stored.unread.configuration {
             return Err(Failure::new(Exit::Undetermined, why));
         }
@@ -308,17 +361,8 @@ impl<'a> DirectClient<'a> {
         loaded: &TranslatedCluster,
         why_unknown: impl IntoIterator<Item = String>,
     ) -> Option<ReportSource> {
-        let mut unread = loaded
-            .sources
-            .cluster
-            .as_ref()
-            .map(|reading| reading.unread.clone())
-            .unwrap_or_default();
-        if loaded.has_only_other_controllers() {
-            // No answer depends on it.
-            unread.configuration = None;
-        }
-        let unread = unread.missing();
+        let reading = loaded.sources.cluster.as_ref();
+        let unread = reading.map(|reading| reading.unread.missing()).unwrap_or_default();
         let mut unknown = Vec::from_iter(why_unknown);
         if let Some(failure) = &loaded.stored.failure {
             unknown.push(failure.to_string());
@@ -435,20 +479,7 @@ impl Queries for DirectClient<'_> {
     }
 
     fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
-        let mut named = Vec::new();
-        let mut manifests = Vec::new();
-        for object in objects {
-            named.push((object.row(), object.key()));
-            manifests.push((object.row(), manifest(object)?));
-        }
-        let loaded = self.loaded(named, &manifests)?;
-
-        let reading = loaded.sources.cluster.clone().unwrap_or_default();
-        let (preview, unknown) = preview(&loaded.outcome, &reading, objects);
-        Ok(Preview {
-            source: self.source(&loaded, unknown),
-            ..preview
-        })
+        self.preview_beside(objects, None)
     }
 
     fn proxies(&self, _: ProxiesRequest) -> Result<ProxyList, Failure> {

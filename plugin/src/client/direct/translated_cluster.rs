@@ -1,6 +1,7 @@
 //! One reading of a cluster: its configuration and objects, and their translation.
 
 use gateway_api::kinds::ObjectKind;
+use gateway_documents::pointer::string_at;
 use gateway_evidence::live::LiveEvidence;
 use gateway_install::CONFIG_MAP;
 use gateway_offline::cluster::translation::translate_cluster_with_flags;
@@ -24,6 +25,8 @@ pub(super) struct TranslatedCluster {
     pub(super) outcome: PipelineOutput,
     pub(super) sources: Sources,
     pub(super) others: OtherControllers,
+    /// Whether the configuration is unread, and all classes are other controllers', so that no answer depends on it.
+    pub(super) needs_no_configuration: bool,
 }
 
 impl TranslatedCluster {
@@ -67,6 +70,8 @@ impl TranslatedCluster {
             offline::now(),
         );
         Self {
+            needs_no_configuration: stored.unread.configuration.is_some()
+                && has_only_other_classes(&outcome, manifests),
             configuration,
             stored,
             outcome,
@@ -77,15 +82,14 @@ impl TranslatedCluster {
 
     /// Also judges the objects of other controllers. Those of the classes `named` can have errors.
     pub(super) fn with_other_controllers(mut self, named: &[String]) -> Self {
+        if self.needs_no_configuration
+            && let Some(reading) = &mut self.sources.cluster
+        {
+            reading.unread.configuration = None;
+        }
         let others = other_controllers::in_cluster(&self.context(None), &self.stored.objects, named);
         self.others = others;
         self
-    }
-
-    /// Whether the cluster has classes, and all are other controllers'.
-    pub(super) fn has_only_other_controllers(&self) -> bool {
-        let classes = self.outcome.resources.gateway_classes().iter().count();
-        classes > 0 && classes == self.others.owners.len()
     }
 
     pub(super) fn context<'a>(&'a self, live: Option<&'a LiveEvidence>) -> ExplainContext<'a> {
@@ -102,4 +106,18 @@ async fn read_configuration(cluster: &Cluster, namespace: &str) -> Result<Config
         )),
         Err(failure) => Err(failure.short_reason()),
     }
+}
+
+/// Whether the cluster and `manifests` have classes, and none can be meant for Envoy Gateway or the agent.
+fn has_only_other_classes(outcome: &PipelineOutput, manifests: &[(ObjectKind, Value)]) -> bool {
+    let mut controllers: Vec<&str> = Vec::new();
+    for class in outcome.resources.gateway_classes().iter() {
+        controllers.push(&class.spec.controller_name);
+    }
+    for (kind, manifest) in manifests {
+        if *kind == ObjectKind::GatewayClass {
+            controllers.push(string_at(manifest, "/spec/controllerName"));
+        }
+    }
+    !controllers.is_empty() && !controllers.iter().any(|controller| controller.contains("envoy"))
 }

@@ -121,7 +121,7 @@ fn run_preview(
     let mut preview = match Baseline::resolve(against, &input, agent, reader)? {
         Baseline::Nothing => against_tree(&input, None, agent, reader, printer)?,
         Baseline::Tree(earlier) => against_tree(&input, Some(*earlier), agent, reader, printer)?,
-        Baseline::Agent(flags) => against_agent(input, &flags, command, reader, printer)?,
+        Baseline::Agent(flags) => against_agent(input, &flags, &tree.gateway_class, command, reader, printer)?,
     };
     preview.suppress(suppress);
     if let Some(coverage) = &preview.coverage {
@@ -302,11 +302,14 @@ fn against_tree(
 fn against_agent(
     input: TreeInput<'_>,
     flags: &AgentFlags,
+    named_classes: &[String],
     command: PreviewCommand,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> Result<Preview, Failure> {
-    let client = QueryClient::new(flags)?.or_cluster(flags, input.namespace, printer)?;
+    let client = QueryClient::new(flags)?
+        .or_cluster(flags, input.namespace, printer)?
+        .with_other_controllers(flags, input.namespace, named_classes);
     // A new binding, whose lifetime can be that of `client`.
     let mut input = input;
     input.namespace = input.namespace.or(Some(client.namespace()));

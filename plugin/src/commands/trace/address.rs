@@ -14,7 +14,7 @@ use gateway_tls_client::ByteStream;
 use gateway_trace::live::{
     AddressFailure, ProbeResult, Reply, check_sendable, with_address_failure, with_address_result,
 };
-use gateway_trace::report::{HostResolution, Response, ServedChain, Trace};
+use gateway_trace::report::{HostResolution, Rating, Response, ServedChain, Trace};
 use gateway_trace::request::{Protocol, Request};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpStream, UdpSocket};
@@ -81,9 +81,37 @@ pub(super) fn send(mut predicted: Trace, tls: &ClientTls, request_timeout: Durat
     let sends_request = request.protocol.is_http() && !is_layer4_route;
     let result = cluster::block_on(async { Ok(probe(&client, address, sends_request).await) })?;
     Ok(match result {
+        Ok(result) if predicted.controller.is_some() => with_result_of_other_controller(predicted, result),
         Ok(result) => with_address_result(predicted, result),
         Err(failure) => with_address_failure(predicted, &address.to_string(), &failure),
     })
+}
+
+/// Adds the `result` from another controller's proxy. A response is the only evidence of that controller's traffic.
+fn with_result_of_other_controller(predicted: Trace, result: ProbeResult) -> Trace {
+    let expects_success = predicted.succeeds();
+    let mut trace = with_address_result(predicted, result);
+    let Some(observed) = trace.live.first() else {
+        return trace;
+    };
+    let Some(response) = &observed.response else {
+        return trace;
+    };
+
+    // An unexpected 4xx may be the backend's, a policy's or the controller's own.
+    let rating = observed.rating(&trace.request);
+    let is_confirmed = if expects_success {
+        rating == Rating::Success || response.status >= 500
+    } else {
+        response.status >= 400 || (trace.answer.location.is_some() && observed.is_as_predicted())
+    };
+    if is_confirmed {
+        trace.unknown = None;
+    }
+    if expects_success && rating == Rating::Failure && observed.problem.is_none() {
+        trace.fix = vec!["check the logs of the controller and of the backend".into()];
+    }
+    trace
 }
 
 /// The result for a trace that has no address. Only a finding shows that the Gateway has none.

@@ -7,16 +7,29 @@ use gateway_api::kinds::ObjectKind;
 use gateway_findings::catalogue::{NOT_READ, has_code};
 use gateway_findings::report::ReportedObject;
 use gateway_pipeline::{Cache, PipelineOutput};
-use gateway_preview::preview_from;
+use gateway_preview::Translations;
 use gateway_preview::report::{ChangeKind, FindingState, Preview, PreviewFinding};
 use gateway_reports::direct::reading::ClusterRead;
+use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::sources::Sources;
-use gateway_reports::facts::visibility::VisibleObjects;
 
 /// The preview of `manifests`, and the reasons why it is incomplete. Without manifests, it has the findings of the
 /// cluster's own objects as new ones.
 pub fn preview(outcome: &PipelineOutput, reading: &ClusterRead, manifests: &[AnyObject]) -> (Preview, Vec<String>) {
-    let mut preview = compare(outcome, reading, manifests);
+    let translations = Translations::new(Cache::default(), &outcome.resources, manifests, &outcome.config);
+    let sources = sources(reading, manifests);
+    let current = ExplainContext::new(&translations.current, &sources, None);
+    let proposed = ExplainContext::new(&translations.proposed, &sources, None);
+    with_unknowns(translations.compare(&current, &proposed), outcome, reading, manifests)
+}
+
+/// `preview` without what may be wrong because objects are unread, and the reasons for that.
+pub(super) fn with_unknowns(
+    mut preview: Preview,
+    outcome: &PipelineOutput,
+    reading: &ClusterRead,
+    manifests: &[AnyObject],
+) -> (Preview, Vec<String>) {
     // A finding about something unread that disappears hasn't been fixed.
     preview
         .findings
@@ -40,37 +53,22 @@ pub fn preview(outcome: &PipelineOutput, reading: &ClusterRead, manifests: &[Any
     (preview, unknown.into_iter().collect())
 }
 
-/// Compares the cluster with and without `manifests`.
-fn compare(outcome: &PipelineOutput, reading: &ClusterRead, manifests: &[AnyObject]) -> Preview {
+/// The sources of the cluster, both with and without `manifests`.
+pub(super) fn sources(reading: &ClusterRead, manifests: &[AnyObject]) -> Sources {
     // Stored statuses say nothing about objects that aren't applied yet, and both sides must be judged alike.
     let statuses = if manifests.is_empty() {
         reading.statuses.clone()
     } else {
         BTreeMap::new()
     };
-    let sources = Sources {
+    Sources {
         cluster: Some(ClusterRead {
             statuses,
             unread: reading.unread.clone(),
             stand_ins: reading.stand_ins.clone(),
         }),
         ..Sources::default()
-    };
-
-    let PipelineOutput {
-        resources,
-        config,
-        translation: _,
-        snapshots: _,
-    } = outcome;
-    preview_from(
-        Cache::default(),
-        resources,
-        manifests,
-        config,
-        &VisibleObjects::Everything,
-        &sources,
-    )
+    }
 }
 
 fn is_about_unread(entry: &PreviewFinding) -> bool {

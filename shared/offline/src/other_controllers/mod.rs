@@ -1,6 +1,7 @@
 //! Finds the GatewayClasses of other controllers, and translates their Gateways and Routes as if they were ours.
 
 mod portable;
+mod published;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,6 +19,7 @@ use gateway_translate::decision::ParentOutcome;
 use serde_json::Value;
 
 use self::portable::PortableCopy;
+use self::published::Publications;
 use crate::cluster::stand_ins::{is_made_up_class, key_of};
 
 /// The `controllerName` for a class that the files lack, and that is assumed to be another controller's.
@@ -34,12 +36,12 @@ pub fn in_files(context: &ExplainContext<'_>, named: &[String]) -> OtherControll
             owners.insert(class.clone(), owner(class, UNKNOWN_CONTROLLER, named));
         }
     }
-    adopt(context, owners, named)
+    adopt(context, owners, named, &[])
 }
 
 /// The other controllers in a cluster with these `objects`, whose statuses decide.
 pub fn in_cluster(context: &ExplainContext<'_>, objects: &[(ObjectKind, Value)], named: &[String]) -> OtherControllers {
-    let mut others = adopt(context, owners(context, named), named);
+    let mut others = adopt(context, owners(context, named), named, objects);
     if others.adopted.is_some() {
         let mut statuses = BTreeMap::new();
         for (kind, object) in objects.iter().filter(|(kind, _)| kind.names().status) {
@@ -88,8 +90,13 @@ fn owner(class: &str, controller: &str, named: &[String]) -> Owner {
     }
 }
 
-/// Translates the objects of `owners`.
-fn adopt(context: &ExplainContext<'_>, owners: BTreeMap<String, Owner>, named: &[String]) -> OtherControllers {
+/// Translates the objects of `owners`. A cluster also has the `stored` objects.
+fn adopt(
+    context: &ExplainContext<'_>,
+    owners: BTreeMap<String, Owner>,
+    named: &[String],
+    stored: &[(ObjectKind, Value)],
+) -> OtherControllers {
     let not_checked = not_checked(context, &owners, named);
     if owners.is_empty() && !has_only_a_mesh(context.outcome) {
         return OtherControllers {
@@ -105,7 +112,8 @@ fn adopt(context: &ExplainContext<'_>, owners: BTreeMap<String, Owner>, named: &
         route_hostname_precedence: true,
         ..Config::default()
     };
-    let PortableCopy { resources, backends } = PortableCopy::new(context, &owners, &config.controller_name);
+    let PortableCopy { resources, backends } =
+        PortableCopy::new(context, &owners, &config.controller_name, &Publications::new(stored));
     OtherControllers {
         adopted: Some(pipeline::run(&resources, &config, &mut pipeline::Cache::default())),
         owners,

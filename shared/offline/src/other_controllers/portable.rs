@@ -19,6 +19,8 @@ use gateway_resources::{Resources, decode};
 use gateway_translate::secrets::SDS_SECRET_TYPE;
 use serde_json::{Value, json};
 
+use super::published::Publications;
+
 const GATEWAY_API: &str = "gateway.networking.k8s.io";
 
 /// The listener protocols of Gateway API.
@@ -54,7 +56,12 @@ struct Copier<'c> {
 
 impl PortableCopy {
     /// The objects of `context`, in which only the classes of `owners` exist, and belong to `controller`.
-    pub(super) fn new(context: &ExplainContext<'_>, owners: &BTreeMap<String, Owner>, controller: &str) -> Self {
+    pub(super) fn new(
+        context: &ExplainContext<'_>,
+        owners: &BTreeMap<String, Owner>,
+        controller: &str,
+        publications: &Publications<'_>,
+    ) -> Self {
         let original = &context.outcome.resources;
         let copy = Self {
             resources: without_classes_and_policies(original),
@@ -69,10 +76,12 @@ impl PortableCopy {
         for class in owners.keys() {
             let spec = json!({"spec": {"controllerName": controller}});
             copier.add(ObjectKind::GatewayClass, &ObjectKey::cluster(class), spec);
+            copier.annotate(ObjectKind::GatewayClass, &ObjectKey::cluster(class), publications);
         }
         for gateway in original.gateways().iter() {
             if owners.contains_key(&gateway.spec.gateway_class_name) {
                 copier.edit(ObjectKind::Gateway.names().kind, &gateway.key(), Copier::edit_gateway);
+                copier.annotate(ObjectKind::Gateway, &gateway.key(), publications);
                 for set in original.listener_sets_of(&gateway.key()) {
                     copier.edit(ObjectKind::ListenerSet.names().kind, &set.key(), Copier::edit_gateway);
                 }
@@ -104,7 +113,7 @@ fn without_classes_and_policies(original: &Resources) -> Resources {
 
 impl Copier<'_> {
     /// Replaces an object by its manifest after `change`, without the fields that this version doesn't know.
-    fn edit(&mut self, kind: &str, key: &ObjectKey, change: fn(&mut Self, &mut Value, &str)) {
+    fn edit(&mut self, kind: &str, key: &ObjectKey, change: impl FnOnce(&mut Self, &mut Value, &str)) {
         let Some(object) = self.copy.resources.get(kind, key) else {
             return;
         };
@@ -116,6 +125,19 @@ impl Copier<'_> {
         if let Ok(changed) = decode::object(row, &manifest) {
             self.copy.resources.insert(changed);
         }
+    }
+
+    /// Records in a Gateway or GatewayClass what its controller has published about it.
+    fn annotate(&mut self, kind: ObjectKind, key: &ObjectKey, publications: &Publications<'_>) {
+        self.edit(kind.names().kind, key, |_, manifest, _| {
+            let Some(Value::Object(metadata)) = manifest.get_mut("metadata") else {
+                return;
+            };
+            let annotations = metadata.entry("annotations").or_insert_with(|| json!({}));
+            for (name, value) in publications.annotations(kind, key) {
+                set_field(annotations, name, value.into());
+            }
+        });
     }
 
     /// Adds a placeholder. If a reference gives it an invalid name, translation reports that reference instead.

@@ -1,6 +1,7 @@
 //! Redirects that lead back to themselves, or to where nothing responds.
 
 use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_findings::catalogue::USELESS_REDIRECT;
 use gateway_findings::fix::{Fix, candidates};
 use gateway_findings::problem::Problem;
@@ -9,6 +10,7 @@ use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
 use super::paths::{PathLookup, has_conditions, literal_path, route_for_path};
 use crate::facts::list_items;
+use crate::foreign::ports::{ClientTarget, PortMapping, is_adopted};
 use crate::traffic::rule::ServedRule;
 
 fn scheme_of(listener: &ListenerContext) -> &'static str {
@@ -52,10 +54,27 @@ pub(super) fn problem(rule: &ServedRule<'_>, gateway: &GatewayContext) -> Option
         listener,
         filter,
     };
-    if target_port == listener.listener.port && target_scheme == scheme_of(listener) {
+    let target = ClientTarget {
+        port: target_port,
+        host: &rule.ir.hostname,
+        is_secure: target_scheme == "https",
+        is_udp: false,
+    };
+    let resources = &rule.context.outcome.resources;
+    let key = gateway.gateway.key();
+    if check.filter.has_port
+        && let PortMapping::Internal(service, public) = target.mapping(resources, &key)
+    {
+        let cause = format!(
+            "the redirect leads to port {target_port}, but Service {service} exposes that listener on port {public}"
+        );
+        let fix = Fix::set(&rule.subject(), &format!("{}.port", check.filter.field), public);
+        return Some(check.problem(cause).fix(fix));
+    }
+    if target.listener_port(resources, &key) == listener.listener.port && target_scheme == scheme_of(listener) {
         check.at_same_listener(redirect)
     } else {
-        check.at_other_listener(target_scheme, target_port)
+        check.at_other_listener(target_scheme, target)
     }
 }
 
@@ -64,6 +83,7 @@ struct RedirectFilter {
     /// Its field path.
     field: String,
     has_scheme: bool,
+    has_port: bool,
 }
 
 fn redirect_filter(rule: &ServedRule<'_>) -> Option<RedirectFilter> {
@@ -73,6 +93,7 @@ fn redirect_filter(rule: &ServedRule<'_>) -> Option<RedirectFilter> {
             return Some(RedirectFilter {
                 field: format!("{}[{index}].requestRedirect", filters.path),
                 has_scheme: redirect.get("scheme").is_some(),
+                has_port: redirect.get("port").is_some(),
             });
         }
     }
@@ -89,11 +110,22 @@ struct RedirectCheck<'c, 'f> {
 }
 
 impl RedirectCheck<'_, '_> {
-    /// The problem for a redirect to a `scheme` and `port` that no listener serves.
-    fn at_other_listener(&self, scheme: &str, port: i32) -> Option<Problem> {
+    /// The problem for a redirect to a `scheme` and `target` that no listener serves.
+    fn at_other_listener(&self, scheme: &str, target: ClientTarget<'_>) -> Option<Problem> {
         // A condition on a header suggests that a load balancer terminates TLS.
-        if has_conditions(self.rule.ir) || self.is_served(scheme, port) {
+        if has_conditions(self.rule.ir) || self.is_served(target) {
             return None;
+        }
+
+        let port = target.port;
+        let cause = format!("the redirect leads to {scheme} on port {port}, and no Gateway has such a listener");
+        if is_adopted(&self.rule.context.outcome.resources, &self.gateway.gateway.key()) {
+            // Clients may not use the port of another controller's listener.
+            let fix = format!(
+                "add an {} listener that clients reach on port {port}, or redirect to the port that they use",
+                scheme.to_uppercase()
+            );
+            return Some(self.problem(cause).fix(fix));
         }
 
         let port_field = format!("{}.port", self.filter.field);
@@ -105,7 +137,6 @@ impl RedirectCheck<'_, '_> {
             }
         }
 
-        let cause = format!("the redirect leads to {scheme} on port {port}, and no Gateway has such a listener");
         let add_listener = format!(
             "add an {} listener, and set `{port_field}` to its port",
             scheme.to_uppercase()
@@ -117,15 +148,21 @@ impl RedirectCheck<'_, '_> {
         )
     }
 
-    /// Whether any listener serves `scheme` on `port`. Another Gateway may serve the same host there.
-    fn is_served(&self, scheme: &str, port: i32) -> bool {
-        let is_plain_http = scheme == "http";
-        let serves =
-            |listener: &Listener| listener.port == port && (listener.protocol == ProtocolType::Http) == is_plain_http;
-
-        let gateways = self.rule.context.outcome.resources.gateways();
-        gateways.iter().flat_map(|gateway| &gateway.spec.listeners).any(serves)
-            || self.gateway.listeners.iter().any(|other| serves(&other.listener))
+    /// Whether any listener serves `target`. Another Gateway may serve the same host there.
+    fn is_served(&self, target: ClientTarget<'_>) -> bool {
+        let resources = &self.rule.context.outcome.resources;
+        let serves = |gateway: &ObjectKey, listener: &Listener| {
+            (listener.protocol != ProtocolType::Http) == target.is_secure
+                && listener.port == target.listener_port(resources, gateway)
+        };
+        for gateway in resources.gateways().iter() {
+            let key = gateway.key();
+            if gateway.spec.listeners.iter().any(|listener| serves(&key, listener)) {
+                return true;
+            }
+        }
+        let own = self.gateway.gateway.key();
+        self.gateway.listeners.iter().any(|other| serves(&own, &other.listener))
     }
 
     /// The problem for a redirect that leads back to its own rule, or to a path without a route.

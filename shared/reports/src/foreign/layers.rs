@@ -4,6 +4,7 @@ use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{PolicyTarget, RawKind};
+use gateway_findings::catalogue::{CONTROLLER_REFUSES, NOT_READ};
 use gateway_findings::problem::{LayerResult, Problem, reported};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Layer, LayerCode, LayerName, ReportedObject, Severity, Verdict};
@@ -11,6 +12,7 @@ use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
+use super::features;
 use super::owners::Owner;
 use super::specification::{demote, differs_in_copy, left_to_owner, narrow};
 use super::stored::{Part, StoredConditions};
@@ -67,7 +69,43 @@ pub fn at_parent(
     let subject = context.subject(route.kind.kind(), &route.key);
     let layers = with_source_problems(adopted, &subject, route::layers(adopted, copy, &[parent_in_copy]));
     let part = Part::Parent(&parent.parent);
-    Some(judge(context, &subject, &owner, part, gateway_of(parent), layers))
+    let mut judged = judge(context, &subject, &owner, part, gateway_of(parent), layers);
+    if let [attachment, ir, ..] = judged.as_mut_slice() {
+        blame_listener(context, parent, parent_in_copy, attachment, ir);
+    }
+    Some(judged)
+}
+
+/// Replaces a controller's bare refusal of a Route by the error of its listener, if all listeners of `parent` have one.
+fn blame_listener(
+    context: &ExplainContext<'_>,
+    parent: &ParentDecision,
+    parent_in_copy: &ParentDecision,
+    attachment: &mut LayerResult,
+    ir: &mut LayerResult,
+) {
+    if let Some(refusal) = attachment.problems.first_mut()
+        && refusal.code == CONTROLLER_REFUSES
+        && let Some(gateway) = gateway_of(parent)
+        && let Some(mut error) = listener_error(context, gateway, parent_in_copy)
+    {
+        ir.problems
+            .retain(|problem| problem.object != error.object || problem.path != error.path);
+        attachment.summary.clone_from(&error.cause);
+        error.evidence.append(&mut refusal.evidence);
+        *refusal = error;
+    }
+}
+
+/// The error of the first listener that `parent` attaches to in the adopted translation; `None` if one has no error.
+fn listener_error(context: &ExplainContext<'_>, key: &ObjectKey, parent: &ParentDecision) -> Option<Problem> {
+    let gateway = context.adopted()?.outcome.translation.gateway(key)?;
+    let mut errors = Vec::new();
+    for decision in parent.listeners().iter().filter(|decision| decision.is_attached()) {
+        let layers = of_listener(context, gateway, gateway.listener(&decision.ir_name)?)?;
+        errors.extend(layers.into_iter().find(|layer| layer.verdict == Verdict::No)?.problems);
+    }
+    errors.into_iter().next()
 }
 
 /// The layers of a listener of `gateway`, which is from the adopted translation.
@@ -267,9 +305,16 @@ fn judge(
         };
         if let Some(stored) = &stored {
             layer = stored.decide(layer);
-        } else if context.cluster_read().is_some() {
+        } else if has_statuses(context) {
             // The object has no status, so only those of its users could confirm an error.
             demote(&mut layer);
+        }
+        if layer.name == LayerName::Ir
+            && let Some(key) = gateway
+        {
+            layer
+                .problems
+                .extend(features::unsupported(context, subject, key).unwrap_or_default());
         }
         if !owner.is_named {
             demote(&mut layer);
@@ -290,11 +335,19 @@ fn configuration_layer(
     layer
         .problems
         .retain(|problem| problem.severity != Severity::Info || problem.acknowledged.is_some());
-    layer.problems.retain(|problem| {
-        gaps::under(context, subject, gateway.cloned().as_slice(), problem)
-            .is_none_or(|gap| gap.response != GapResponse::AskStatus)
-    });
-    let mut layer = narrow(context, owner, layer);
+    let mut unread = Vec::new();
+    for problem in std::mem::take(&mut layer.problems) {
+        match gaps::under(context, subject, gateway.cloned().as_slice(), &problem) {
+            Some(gap) if gap.response == GapResponse::AskStatus => {
+                if problem.is_error() && !has_statuses(context) {
+                    unread.push(NOT_READ.problem(subject.clone(), gap.why).fix(NOT_READ.fix));
+                }
+            }
+            _ => layer.problems.push(problem),
+        }
+    }
+    layer = narrow(context, owner, layer);
+    layer.problems.extend(unread);
     if layer.name != LayerName::Attachment || layer.verdict != Verdict::Yes {
         return layer;
     }
@@ -320,4 +373,11 @@ fn unseen_layer(context: &ExplainContext<'_>, owner: &Owner, name: LayerName) ->
         layer.code = Some(LayerCode::FilesOnly);
     }
     layer
+}
+
+/// Whether the statuses of other controllers decide. They don't for files, or for manifests that aren't applied yet.
+pub fn has_statuses(context: &ExplainContext<'_>) -> bool {
+    context
+        .other_controllers()
+        .is_some_and(|others| others.statuses.is_some())
 }

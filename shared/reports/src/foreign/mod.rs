@@ -4,7 +4,10 @@
 //! object's layers from that translation, and `specification` removes what only holds for Envoy Gateway. In a cluster,
 //! the statuses that the controller wrote decide (`stored`).
 
+mod features;
 pub mod layers;
 pub mod owners;
+pub mod ports;
+pub mod published;
 mod specification;
 mod stored;

@@ -165,7 +165,7 @@ impl<'s> StoredConditions<'s> {
         for problem in problems.iter_mut().filter(|problem| problem.is_error()) {
             match errors.iter().find(|error| self.explains(problem, error)) {
                 Some(error) => problem.evidence.push(error.as_fact()),
-                None => problem.severity = Severity::Warning,
+                None => self.make_warning(problem),
             }
         }
         for error in &errors {
@@ -186,6 +186,16 @@ impl<'s> StoredConditions<'s> {
             None => self.without_error(layer),
         };
         LayerResult { problems, ..decided }
+    }
+
+    /// Makes a warning of an error that no condition confirms. If it is in a Route's parent, the parent's own status
+    /// may confirm it, and the warning is only its effect.
+    fn make_warning(&self, problem: &mut Problem) {
+        if matches!(self.part, Part::Parent(_)) && problem.object.kind != self.subject.kind {
+            problem.caused_by = Some(Box::new(problem.clone()));
+            problem.cause = format!("in {}, {}", problem.object, problem.cause);
+        }
+        problem.severity = Severity::Warning;
     }
 
     /// `layer` if no condition reports an error in it.
@@ -266,7 +276,8 @@ impl<'s> StoredConditions<'s> {
         let is_on_subject = problem.object.kind == self.subject.kind;
         if matches!(self.part, Part::Parent(_)) {
             let lacks_grant = problem.code == catalogue::REFERENCE_NOT_PERMITTED;
-            return is_on_subject && lacks_grant == (error.reason == "RefNotPermitted");
+            // The field that keeps a Route out can be the Gateway's.
+            return (is_on_subject || error.about == "Accepted") && lacks_grant == (error.reason == "RefNotPermitted");
         }
 
         let Some(name) = error.listener else {
@@ -291,8 +302,22 @@ impl<'s> StoredConditions<'s> {
         } else {
             error.message
         };
-        let cause = format!("{} reports an error: {message}", self.owner.label);
+        let label = &self.owner.label;
+        let cause = match error.listener {
+            Some(name) => format!(
+                "{label} reports an error for listener {name} of {}: {message}",
+                self.subject.key()
+            ),
+            None => format!("{label} reports an error: {message}"),
+        };
         let mut problem = CONTROLLER_REFUSES.problem(self.subject.clone(), cause);
+        if let Some(index) = self
+            .listeners
+            .iter()
+            .position(|name| Some(name.as_str()) == error.listener)
+        {
+            problem = problem.at(format!("spec.listeners[{index}]"));
+        }
         problem.evidence.push(error.as_fact());
         problem.fix(CONTROLLER_REFUSES.fix)
     }

@@ -494,11 +494,28 @@ fn served_classes<'c>(context: &ExplainContext<'c>, wanted: &str) -> Vec<&'c str
 fn no_such_class(context: &ExplainContext<'_>, gateway: &ObjectKey, class: &str, served: &[&str]) -> Problem {
     let subject = context.subject("Gateway", gateway);
     let use_class = |name: &str| Fix::set(&subject, CLASS_NAME, name);
-    let mut fixes =
-        candidates::for_misspelled(class, served.iter().copied(), |name| use_class(name).did_you_mean(name));
+    let keys = context
+        .outcome
+        .resources
+        .gateway_classes()
+        .iter()
+        .map(|existing| existing.key());
+    let visible = context.visible(ExplainKind::GatewayClass.plural(), keys);
+    let others: Vec<&str> = visible
+        .iter()
+        .map(|key| &*key.name)
+        .filter(|name| other_controller(context, name).is_some())
+        .collect();
+    // The plugin reads the cluster itself, and nothing shows that this controller runs there.
+    let has_only_others = served.is_empty() && !others.is_empty() && context.cluster_read().is_some();
+
+    let mut fixes = candidates::for_misspelled(class, served.iter().chain(&others).copied(), |name| {
+        use_class(name).did_you_mean(name)
+    });
     if fixes.is_empty() {
         // Another class may have a public load balancer, so even the only one is a guess.
-        fixes = candidates::one_of(served.iter().map(|name| use_class(name).by_hand()));
+        let usable = if has_only_others { others.as_slice() } else { served };
+        fixes = candidates::one_of(usable.iter().map(|name| use_class(name).by_hand()));
     }
 
     let create = Fix::create(json!({
@@ -508,7 +525,13 @@ fn no_such_class(context: &ExplainContext<'_>, gateway: &ObjectKey, class: &str,
         "spec": {"controllerName": context.outcome.config.controller_name},
     }));
     // A new class lacks the settings of the existing ones, such as an internal load balancer.
-    fixes.push(if served.is_empty() { create } else { create.by_hand() });
+    fixes.push(if has_only_others {
+        format!("create GatewayClass {class} for the controller that should serve the Gateway").into()
+    } else if served.is_empty() && fixes.is_empty() {
+        create
+    } else {
+        create.by_hand()
+    });
 
     let cause = format!("Gateway {gateway} refers to GatewayClass {class}, which doesn't exist");
     catalogue::NO_SUCH_CLASS
