@@ -15,8 +15,8 @@ use serde_json::Value;
 
 type Objects = Vec<(ObjectKind, Value)>;
 
-/// The code, object and field of each problem with its severity.
-type Problems = BTreeSet<(String, String, Option<String>, Severity)>;
+/// The code, object, field, cause and severity of each problem.
+type Problems = BTreeSet<(String, String, Option<String>, String, Severity)>;
 
 /// The kinds that are only read as lists, each with the codes that say that the list lacks something.
 const LISTED: [(ObjectKind, &[&str]); 2] = [
@@ -76,9 +76,12 @@ fn check_without(
     }
 
     let code = &case.head.answer.code;
-    let is_about_list = listed.is_some_and(|(_, codes)| codes.contains(&code.as_str()));
+    // A deleted object can't grant, label or be patched either, but a hidden one may.
+    let may_repair = listed.is_some_and(|(_, codes)| codes.contains(&code.as_str()))
+        || (kind == ObjectKind::Namespace && code == "EGX-1204")
+        || case.head.answer.layer == "snapshot";
     for lost in true_problems.difference(&shown).filter(|(other, ..)| other == code) {
-        if !is_about_list && problems(others, UnreadObjects::default()).contains(lost) {
+        if !may_repair && problems(others, UnreadObjects::default()).contains(lost) {
             return Err(format!("{lost:?} is lost, although it doesn't need that object"));
         }
     }
@@ -105,6 +108,7 @@ fn problems(objects: &Objects, unread: UnreadObjects) -> Problems {
                 problem.code.code(),
                 problem.object.to_string(),
                 problem.path,
+                problem.cause,
                 problem.severity,
             ));
         }

@@ -123,7 +123,8 @@ impl LiveCase {
         })?;
         let folder = tempfile::tempdir().expect("a folder");
         let bundle = folder.path().join("bundle.tar.gz").display().to_string();
-        let (_, _, err) = plugin(&["bundle", "-o", &bundle, "--agent", &self.api], "");
+        let objects = self.host.objects().display().to_string();
+        let (_, _, err) = plugin(&["bundle", "-o", &bundle, "-f", &objects, "--agent", &self.api], "");
         match views::agreed(&self.case, &["--from", &bundle], "") {
             Ok(of_bundle) if of_bundle == of_agent => Ok(()),
             of_bundle => Err(format!(

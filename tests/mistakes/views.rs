@@ -45,7 +45,10 @@ pub(crate) fn agreed(case: &MistakeCase, source: &[&str], stdin: &str) -> Result
 
     let trace: Trace = output(&["trace", case.head.request.trim_end_matches('/')], source, stdin)?;
     let route = trace.winner().and_then(|winner| winner.object.as_ref());
-    if route.is_some_and(|route| route.to_string() == object)
+    // The trace of a bundle is undetermined if it needs a redacted value, or an earlier version of an object.
+    if trace.redacted.is_empty()
+        && trace.unknown.is_none()
+        && route.is_some_and(|route| route.to_string() == object)
         && let Some(error) = trace
             .findings
             .iter()

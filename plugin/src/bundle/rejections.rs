@@ -1,11 +1,11 @@
-//! What Envoy had rejected when a bundle was made. Only the recorded reports show it, and not the objects.
+//! What Envoy or the agent had rejected when a bundle was made. Only the recorded reports show it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_api::any_object::AnyObject;
 use gateway_api::kubernetes::metadata::{AdmissionError, ObjectKey};
-use gateway_findings::catalogue::{REJECTED, SNAPSHOT_HELD_BACK, has_code};
+use gateway_findings::catalogue::{FILE_BROKEN, REJECTED, SNAPSHOT_HELD_BACK, has_code};
 use gateway_findings::report::{LayerName, Report};
 use gateway_resources::Resources;
 use gateway_trace::report::Trace;
@@ -27,7 +27,9 @@ impl RecordedRejections {
         for report in reports {
             let id = (report.object.kind.clone(), report.object.object_key());
             let mut findings = report.layers.iter().flat_map(|layer| &layer.findings);
-            if let Some(finding) = findings.find(|finding| has_code(finding, &[SNAPSHOT_HELD_BACK, REJECTED])) {
+            if let Some(finding) =
+                findings.find(|finding| has_code(finding, &[SNAPSHOT_HELD_BACK, REJECTED, FILE_BROKEN]))
+            {
                 rejections
                     .outdated
                     .insert(id.clone(), format!("{} ({})", finding.cause, finding.code));
@@ -62,8 +64,11 @@ impl RecordedRejections {
     /// Why the proxies may not have had the configuration that `trace` passes.
     pub(super) fn why_outdated(&self, trace: &Trace) -> Option<String> {
         let route = trace.winner().and_then(|winner| winner.object.as_ref());
-        let object = route.or(trace.gateway.as_ref())?;
-        let cause = self.outdated.get(&(object.kind.clone(), object.object_key()))?;
+        let cause = match route {
+            Some(route) => self.outdated.get(&(route.kind.clone(), route.object_key()))?,
+            // The earlier version of any of them may have taken the request.
+            None => self.outdated.values().next()?,
+        };
         Some(format!(
             "the proxies had an earlier configuration, which the bundle lacks: {cause}"
         ))

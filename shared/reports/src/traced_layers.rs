@@ -4,11 +4,13 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::requests::RuleId;
 use gateway_findings::catalogue::ROUTES_FAIL;
 use gateway_findings::problem::LayerResult;
-use gateway_findings::report::LayerName;
+use gateway_findings::report::{LayerName, ReportedObject, Verdict};
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 
 use crate::facts::ExplainContext;
 use crate::facts::provenance::{self, Provenance};
+use crate::facts::sources::with_dependency_file_problems;
+use crate::gaps;
 use crate::layers::traffic;
 use crate::subjects::{listener, route, rule};
 
@@ -104,4 +106,15 @@ pub fn of_listener(context: &ExplainContext<'_>, gateway: &ObjectKey, name: &str
         layer.problems.retain(|problem| problem.code != ROUTES_FAIL);
     }
     layers
+}
+
+/// The `layers` of a rule of `route`, with what their source adds to them and leaves unknown.
+pub fn with_source(context: &ExplainContext<'_>, route: &ReportedObject, layers: Vec<LayerResult>) -> Vec<LayerResult> {
+    let layers = gaps::apply(context, route, layers);
+    // A rule that works doesn't need the file that another one lacks.
+    if layers.iter().any(|layer| layer.verdict == Verdict::No) {
+        with_dependency_file_problems(context, route, layers)
+    } else {
+        layers
+    }
 }

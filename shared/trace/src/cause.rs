@@ -12,7 +12,7 @@ use gateway_reports::facts::traffic::RuleProblem;
 use gateway_reports::subjects::rule::is_of_rule;
 use gateway_reports::traffic::problems::rule_problems;
 use gateway_reports::traffic::rule::ServedRule;
-use gateway_reports::{gaps, traced_layers};
+use gateway_reports::traced_layers;
 use gateway_translate::engine::assembly::RouteId;
 
 use crate::report::{ExpectedResponse, Trace, TracedBackend, keeps_clients_out};
@@ -64,7 +64,11 @@ pub(crate) fn rule_results(context: &ExplainContext<'_>, trace: &Trace) -> Optio
 /// The same as `explain` reports them.
 fn rule_layers(context: &ExplainContext<'_>, trace: &Trace) -> Option<Vec<Layer>> {
     let route = trace.winner()?.object.as_ref()?;
-    Some(reported(gaps::apply(context, route, rule_results(context, trace)?)))
+    Some(reported(traced_layers::with_source(
+        context,
+        route,
+        rule_results(context, trace)?,
+    )))
 }
 
 /// The first error, with its layer.

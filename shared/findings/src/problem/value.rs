@@ -38,6 +38,8 @@ pub struct Problem {
     pub caused_by: Option<Box<Self>>,
     /// What it rests on, besides what follows from its code and its field.
     pub lookups: Vec<Lookup>,
+    /// Whether it only lacks a ReferenceGrant, although its code also has other faults.
+    pub lacks_grant: bool,
     /// Why it may be untrue, worded to follow "because".
     pub doubt: Option<String>,
     /// What is wrong, in one sentence.
@@ -97,6 +99,7 @@ impl FindingType {
             refers_to: None,
             caused_by: None,
             lookups: Vec::new(),
+            lacks_grant: false,
             doubt: None,
             cause: cause.into(),
             since: None,
@@ -153,8 +156,10 @@ impl Problem {
     #[must_use]
     pub fn for_fault(mut self, fault: &Diagnostic) -> Self {
         self.reason = fault.reason;
-        if let Some(Remedy::SwitchOn(_)) = fault.remedy.as_deref() {
-            self.lookups.push(Lookup::Configuration);
+        match fault.remedy.as_deref() {
+            Some(Remedy::SwitchOn(_)) => self.lookups.push(Lookup::Configuration),
+            Some(Remedy::Grant) => self.lacks_grant = true,
+            Some(Remedy::Instead(_) | Remedy::Ask) | None => {}
         }
         self
     }
@@ -199,6 +204,7 @@ impl From<Problem> for Finding {
             refers_to: _,
             caused_by: _,
             lookups: _,
+            lacks_grant: _,
             doubt,
             cause,
             since,

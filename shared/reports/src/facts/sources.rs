@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{PolicyTarget, RawObject};
 use gateway_evidence::live::KindAndKey;
 use gateway_findings::catalogue;

@@ -4,7 +4,7 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawKind;
 use gateway_findings::catalogue::{ATTACHED_TO_NOTHING, BACKEND_INVALID, NO_READY_ENDPOINTS, POLICY_UNFIT};
-use gateway_findings::columns::Basis;
+use gateway_findings::columns::{Basis, Effect};
 use gateway_findings::problem::{Lookup, Problem};
 use gateway_findings::report::ReportedObject;
 use gateway_resources::reference_finder::{Recognition, Reference};
@@ -69,6 +69,10 @@ pub(super) fn of(
         ));
     }
 
+    // A reference that doesn't resolve breaks its rule, so it can't cause such a problem.
+    if columns.means(Effect::RuleStillServes) {
+        return lookups;
+    }
     for FieldValue { namespace, path, value } in &fields {
         for reference in Reference::all_in(value, path, Recognition::ByField) {
             add_reference(context, problem, &reference, namespace, &mut lookups);
@@ -117,8 +121,18 @@ fn add_reference(
         });
         return;
     };
+    // These fields are wrong before anything is looked up.
+    let field = problem
+        .path
+        .as_ref()
+        .and_then(|path| path.strip_prefix(&reference.path));
+    if matches!(field, Some(".group" | ".kind" | ".weight")) {
+        return;
+    }
+
     let key = reference.key(namespace);
-    if !problem.columns().rests_on(Basis::Grant) {
+    let lacks_grant = problem.lacks_grant || problem.columns().rests_on(Basis::Grant);
+    if !lacks_grant {
         lookups.push(Lookup::Referent(kind, key.clone()));
     }
     let is_parent = matches!(kind, ObjectKind::Gateway | ObjectKind::ListenerSet);
@@ -126,7 +140,8 @@ fn add_reference(
         lookups.push(Lookup::List(ObjectKind::ReferenceGrant, key.namespace.to_string()));
     }
 
-    let is_used = !reference.path.starts_with("spec.target")
+    let is_used = !lacks_grant
+        && !reference.path.starts_with("spec.target")
         && context.outcome.resources.metadata(reference.kind, &key).is_some();
     // A Route has its own code for a Service without endpoints. Any other referrer is just invalid.
     let is_route = ObjectKind::named(&problem.object.kind)
