@@ -211,7 +211,10 @@ impl<'a> Loader<'a> {
         // An exceeded limit takes precedence, since it makes the build fail too.
         self.check_budget(path)?;
 
-        for (destination, content) in deployed? {
+        let mut surroundings = Content::default();
+        super::expected::surroundings::note(&files, &mut surroundings);
+        for (destination, mut content) in deployed? {
+            content.extend(surroundings.clone());
             self.search_charts(&files, &content);
             self.parts.push(DeployedPart {
                 path: PathBuf::new(),
@@ -340,6 +343,9 @@ fn skipped_files(files: &Files, parts: &[DeployedPart]) -> Vec<String> {
         if !Files::is_kustomization(path) && !path.ancestors().any(Files::is_chart) {
             skipped.push(files.name(path));
         }
+    }
+    for found in parts.iter().flat_map(|part| &part.content.surroundings) {
+        skipped.retain(|name| !found.listener_patches.contains(name));
     }
     skipped
 }

@@ -27,6 +27,7 @@ fn kustomization_that_forgets_a_file_fails_unless_a_script_applies_it() {
     ] {
         let repository = kustomization(resources);
         repository.analyze().is(Exit::Problem, &[code]);
+        repository.run("analyze -k TREE").is(Exit::Problem, &[code]);
         repository.write("setup.sh", &format!("kubectl apply -f {forgotten}\n"));
         repository.analyze().is(Exit::Success, &[]);
     }
@@ -108,14 +109,17 @@ fn listeners_from_a_json_patch_are_one_warning_and_hide_no_other_mistake() {
         ("one.json", &patch("one")),
         ("two.json", &patch("two")),
     ]);
-    repository.analyze().is(
-        Exit::Success,
-        &[
-            "1 finding: 1 warning",
-            "no listener one or two",
-            "not checked: one.json and two.json",
-        ],
-    );
+    repository
+        .analyze()
+        .is(
+            Exit::Success,
+            &[
+                "1 finding: 1 warning",
+                "no listener one or two",
+                "not checked: one.json and two.json",
+            ],
+        )
+        .lacks("skipped");
     repository
         .run("trace http://shop.example.com/ -f TREE")
         .is(Exit::Undetermined, &[]);
@@ -137,6 +141,11 @@ fn chart_is_listed_as_assumed_only_if_a_route_rests_on_it() {
         dependencies: [{name: agent, version: 1.0.0, repository: 'https://example.invalid'}]\n";
     let unrelated = shop("", "", ("metrics/Chart.yaml", chart));
     unrelated.analyze().is_clean(&[]).lacks("the objects of");
+    for format in ["wide", "json"] {
+        unrelated
+            .run(&format!("analyze TREE -o {format}"))
+            .is(Exit::Success, &["the objects of release metrics"]);
+    }
 
     let related = Repository::with_gateway(&[("metrics/Chart.yaml", chart)]);
     write_chart(&related, "app");

@@ -239,8 +239,9 @@ fn rename_directory(tree: &mut Tree, copy: &Path, original: &Path) {
     }
 }
 
-/// The preview of all clusters of `tree`, compared with those of `earlier`.
-pub(super) fn preview(tree: &Tree, earlier: Option<&EarlierTree>, files: &FileFlags) -> Preview {
+/// The preview of all clusters of `tree`, compared with those of `earlier`. Unless it `lists_all` assumptions, it has
+/// only those that a checked object rests on.
+pub(super) fn preview(tree: &Tree, earlier: Option<&EarlierTree>, files: &FileFlags, lists_all: bool) -> Preview {
     let now = files.at.or_else(offline::now);
     let old_clusters = earlier
         .map(|earlier| earlier.tree.clusters.as_slice())
@@ -249,7 +250,12 @@ pub(super) fn preview(tree: &Tree, earlier: Option<&EarlierTree>, files: &FileFl
     let preview_of = |name: &str, old: Option<&TreeCluster>, new: Option<&TreeCluster>| {
         let mut preview = preview_cluster(name, old, new, now);
         if let Some(cluster) = new {
-            preview.assumed.extend(cluster.assumptions.relevant(&assumptions));
+            let sentences = if lists_all {
+                cluster.assumptions.all()
+            } else {
+                cluster.assumptions.relevant(&assumptions)
+            };
+            preview.assumed.extend(sentences);
         }
         if earlier.is_some() && !files.as_stored {
             relevance::drop_unrelated_changes(&mut preview, old, new);

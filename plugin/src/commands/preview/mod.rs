@@ -119,8 +119,8 @@ fn run_preview(
 
     let input = TreeInput::new(files, tree, namespace.namespace.as_deref(), reader, printer)?;
     let mut preview = match Baseline::resolve(against, &input, agent, reader)? {
-        Baseline::Nothing => against_tree(&input, None, agent, reader, printer)?,
-        Baseline::Tree(earlier) => against_tree(&input, Some(*earlier), agent, reader, printer)?,
+        Baseline::Nothing => against_tree(&input, None, agent, *output, reader, printer)?,
+        Baseline::Tree(earlier) => against_tree(&input, Some(*earlier), agent, *output, reader, printer)?,
         Baseline::Agent(flags) => against_agent(input, &flags, &tree.gateway_class, command, reader, printer)?,
     };
     preview.suppress(suppress);
@@ -286,6 +286,7 @@ fn against_tree(
     input: &TreeInput<'_>,
     earlier: Option<EarlierTree>,
     agent: &AgentFlags,
+    output: PreviewFormat,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> Result<Preview, Failure> {
@@ -295,7 +296,8 @@ fn against_tree(
     for cluster in &tree.clusters {
         warn_of_configuration(cluster, printer);
     }
-    Ok(files::preview(&tree, earlier.as_ref(), input.files))
+    let lists_all = matches!(output, PreviewFormat::Wide | PreviewFormat::Json | PreviewFormat::Yaml);
+    Ok(files::preview(&tree, earlier.as_ref(), input.files, lists_all))
 }
 
 /// The preview of the files of `input` on top of the objects of the agent or support bundle that `flags` select.
