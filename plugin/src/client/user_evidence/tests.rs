@@ -92,6 +92,9 @@ fn respond(objects: &[Value], target: &str) -> (u16, Value) {
     if path.contains("/namespaces/system") {
         return (403, json!({"kind": "Status", "status": "Failure", "code": 403}));
     }
+    if path == "/apis/cert-manager.io/v1" {
+        return (200, json!({"groupVersion": "cert-manager.io/v1", "resources": []}));
+    }
     let resource = path
         .rsplit("/v1/")
         .next()
