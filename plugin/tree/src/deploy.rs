@@ -413,9 +413,7 @@ fn needs_default_namespace(content: &Content) -> bool {
             document.kind.as_str(),
             "Namespace" | "GatewayClass" | "CustomResourceDefinition"
         );
-        // What an Application deploys doesn't depend on its own namespace.
-        let is_of_argo = argo::is_application(document) || document.is("argoproj.io", "AppProject");
-        document.is_applicable() && document.namespace().is_empty() && !is_cluster_scoped && !is_of_argo
+        document.is_applicable() && document.namespace().is_empty() && !is_cluster_scoped
     };
     let is_complete = content.releases.is_empty() && content.remote.is_empty() && !content.has_unread_parts;
     !is_complete || content.documents.iter().chain(&content.unchecked).any(lacks_namespace)

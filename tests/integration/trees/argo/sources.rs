@@ -358,7 +358,6 @@ fn unknown_destination_namespace_matters_only_if_an_object_has_none() {
     let declaration =
         set("{list: {elements: [{a: b}]}}", "path: shop").replace("namespace: shop", "namespace: '{{ sha1sum .a }}'");
     let repository = deployed_by(&declaration, &[("shop/all.yaml", &broken_app())]);
-    repository.write("shop/set.yaml", &declaration.replace(", namespace: argocd", ""));
     repository.analyze().is(Exit::Problem, &["error EGX-2201"]);
     repository.write(
         "shop/all.yaml",
