@@ -10,9 +10,9 @@ use gateway_findings::report::{Finding, Layer, LayerName, Severity, Verdict};
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::traffic::RuleProblem;
 use gateway_reports::subjects::rule::is_of_rule;
+use gateway_reports::traced_layers;
 use gateway_reports::traffic::problems::rule_problems;
 use gateway_reports::traffic::rule::ServedRule;
-use gateway_reports::traced_layers;
 use gateway_translate::engine::assembly::RouteId;
 
 use crate::report::{ExpectedResponse, Trace, TracedBackend, keeps_clients_out};

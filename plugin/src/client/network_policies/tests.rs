@@ -346,8 +346,8 @@ async fn finding_on_failing_connections_names_the_policy_once() {
     let route = reported("HTTPRoute", &ObjectKey::new("shop", "route-0"));
     let symptom = NO_CONNECTION.found(reported("Service", &ObjectKey::new("shop", "web")), "it is silent");
     let mut layer = Layer::no(LayerName::Warming, "it is silent", vec![symptom]);
-    verdicts::add_to_layer(&mut layer, &route, &blocks);
-    verdicts::add_to_layer(&mut layer, &route, &blocks);
+    add_to_layer(&mut layer, &route, &blocks);
+    add_to_layer(&mut layer, &route, &blocks);
 
     assert_eq!(
         layer.summary,
@@ -378,7 +378,7 @@ async fn one_success_contradicts_a_blocked_backend_but_not_blocked_clients() {
 
     blocks[1].is_contradicted = true;
     let mut layer = Layer::yes(LayerName::Warming, "");
-    verdicts::add_to_layer(&mut layer, &route, &blocks);
+    add_to_layer(&mut layer, &route, &blocks);
     let severities: Vec<Severity> = layer.findings.iter().map(|finding| finding.severity).collect();
     assert_eq!(severities, [Severity::Warning, Severity::Info]);
 }

@@ -185,7 +185,8 @@ impl Unread<'_> {
     /// How well `missing` fits what this creates; `None` if it is unlikely to create it.
     fn fit(&self, missing: &Missing<'_>, content: &Content) -> Option<Fit> {
         let Missing { kind, key, .. } = *missing;
-        let (namespace, name) = (&*key.namespace, &*key.name);
+        let namespace = &*key.namespace;
+        let name = &*key.name;
         match self {
             Self::Chart(release) => fit_of_chart(release, missing),
             Self::Unchecked(document) => {

@@ -132,9 +132,12 @@ fn all_problems(context: &ExplainContext<'_>) -> Vec<Problem> {
                 problem.path = None;
                 problem.caused_by = None;
             }
-            // A problem stays unless every object that reports it acknowledges it.
+            // The worst one stays, so it is acknowledged only if every object that reports it does that.
             let key = repetition(&problem);
-            if problem.acknowledged.is_none() || !problems.contains_key(&key) {
+            if problems
+                .get(&key)
+                .is_none_or(|known: &Problem| problem.severity <= known.severity)
+            {
                 problems.insert(key, problem);
             }
         }

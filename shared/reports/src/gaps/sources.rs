@@ -44,7 +44,12 @@ pub(super) fn of_cluster(context: &ExplainContext<'_>, problem: &Problem, lookup
     let why = match lookup {
         Lookup::OwnField => context.why_unread(ObjectKind::named(&problem.object.kind)?, &problem.object.object_key()),
         Lookup::Object(kind, key) | Lookup::Referent(kind, key) => context.why_unread(*kind, key),
-        Lookup::List(kind, namespace) => unread.list(*kind, namespace),
+        Lookup::List(kind, namespace) => unread.list(*kind, namespace).or_else(|| {
+            let (_, why) = unread
+                .failed()
+                .find(|((other, key), _)| other == kind && *key.namespace == **namespace)?;
+            Some(why.clone())
+        }),
         Lookup::AllRoutes | Lookup::AllTargets => unread.of_routing(),
         Lookup::Configuration => unread.configuration.clone(),
         Lookup::Matches(..) | Lookup::Hostname(_) => None,

@@ -472,6 +472,16 @@ fn rejected_problem(
     }
 
     let problem = match nack::culprit(context, ir_key, rejected.error) {
+        // Envoy's message would name it too.
+        Some(culprit) if culprit.object.namespace != subject.namespace && !context.may_name_object(&culprit.object) => {
+            let cause = format!(
+                "an object that you may not read, which shares the {} with {subject}",
+                rejected.kind.label()
+            );
+            catalogue::REJECTED
+                .problem(subject.clone(), cause)
+                .fix("ask the owner of the Gateway")
+        }
         Some(culprit) => {
             let is_subject = culprit.object.kind == subject.kind && culprit.object.key() == subject.key();
             let mut problem = rejected.with_evidence(culprit_problem(culprit));
@@ -713,13 +723,10 @@ mod tests {
         late.deliveries.clear();
         let layer = delivery_layer(MaybeKnown::Is(vec![late, proxy("b", None), proxy("c", None)]));
         assert_eq!(layer.verdict, Verdict::Unknown);
-        assert_eq!(
-            layer.summary,
-            "unknown, because only 2 of 3 proxies have the latest version so far"
-        );
+        assert_eq!(layer.summary, "only 2 of 3 proxies have the latest version so far");
         let layer = delivery_layer(MaybeKnown::unknown("the ledger is empty after a restart"));
         assert_eq!(layer.verdict, Verdict::Unknown);
-        assert_eq!(layer.summary, "unknown, because the ledger is empty after a restart");
+        assert_eq!(layer.summary, "the ledger is empty after a restart");
     }
 
     #[test]

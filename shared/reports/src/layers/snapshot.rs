@@ -149,11 +149,14 @@ fn concerns(unbuilt: &XdsProblem, generated: &GeneratedResources, subject: &Repo
     if names.any(|name| *plain_name(name) == *unbuilt.object) {
         return true;
     }
+    // The failure of an extension server is on that server. `XdsProblem` has the resource only in its message.
+    let mut failed = vec![&*unbuilt.object];
+    if [FAILED_OPEN, FAILED_CLOSED].contains(&unbuilt.feature) {
+        failed.extend(unbuilt.message.split([' ', ':', ',', ';']));
+    }
     let is_below = |name: &str| {
-        unbuilt
-            .object
-            .strip_prefix(name)
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        let mut rests = failed.iter().filter_map(|resource| resource.strip_prefix(name));
+        rests.any(|rest| rest.is_empty() || rest.starts_with('/'))
     };
     let own_names = [
         subject.key(),

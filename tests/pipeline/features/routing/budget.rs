@@ -54,7 +54,11 @@ spec:
 }
 
 fn is_closed(pipeline: &Pipeline, name: &str) -> bool {
-    pipeline.proxy("infra/edge").route(&format!("{name}.com"))["directResponse"]["status"] == 500
+    pipeline
+        .proxy("infra/edge")
+        .route(&format!("{name}.com"))
+        .pointer("/directResponse/status")
+        == Some(&500.into())
 }
 
 #[track_caller]

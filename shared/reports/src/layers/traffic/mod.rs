@@ -830,9 +830,6 @@ spec: {parentRefs: [{name: edge}], rules: [{}]}
     fn traffic_layer_is_unknown_if_the_admin_interface_times_out() {
         let layer = traffic_layer(MaybeKnown::unknown("its admin interface gave no answer within 2 s"));
         assert_eq!(layer.verdict, Verdict::Unknown);
-        assert_eq!(
-            layer.summary,
-            "unknown, because envoy-a: its admin interface gave no answer within 2 s"
-        );
+        assert_eq!(layer.summary, "envoy-a: its admin interface gave no answer within 2 s");
     }
 }
