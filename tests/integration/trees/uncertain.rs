@@ -124,7 +124,7 @@ fn service_of_a_namespace_without_any_is_a_warning_unless_its_pods_are_in_the_fi
     repository.analyze().is(Exit::Success, &["warning EGX-2201"]);
     repository
         .run("trace http://shop.example.com/ -f TREE")
-        .is(Exit::Undetermined, &["no Service in namespace shop"]);
+        .is(Exit::Success, &["no Service in namespace shop"]);
     repository.write(
         "pods.yaml",
         "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: cart, namespace: shop}\n",

@@ -406,6 +406,11 @@ impl Search<'_> {
         let origin = match (kind, excuse) {
             (_, Some((Fit::Expected, source))) => Some(source.origin(kind)),
             (ObjectKind::Service, Some((Fit::Nearby, Unread::Chart(_)))) => Some(self.leave_to_charts(key, references)),
+            (ObjectKind::Service, Some((_, source)))
+                if missing.is_out_of_scope && missing.suspicion == Suspicion::None =>
+            {
+                Some(self.leave_to_other_files(key, references, &source.doubt(&missing)))
+            }
             (ObjectKind::Gateway, Some(_)) if missing.is_out_of_scope => {
                 self.note_guess(kind, key, references);
                 Some("created elsewhere with listeners that admit the Routes, since the files have no Gateway")
@@ -761,6 +766,27 @@ impl Search<'_> {
         }
         let manifest = json!({"spec": {"ports": service_ports(references)}});
         Expectation::with_stand_in(why, manifest)
+    }
+
+    /// Why the Service `key` is assumed in a namespace without any, so that requests can be traced. Each of the `references`
+    /// gets a warning with this `doubt`.
+    fn leave_to_other_files(&mut self, key: &ObjectKey, references: &[&Reference], doubt: &str) -> &'static str {
+        self.note_guess(ObjectKind::Service, key, references);
+        for reference in references {
+            self.expected
+                .unknowns
+                .add_doubt(&reference.from, &reference.path, Basis::Grant.entries(), doubt);
+            if self.has_unknown_name(reference) {
+                continue;
+            }
+            let mut finding = NO_SUCH_BACKEND
+                .found(referrer(reference), format!("there is no Service {key} in the files"))
+                .at(format!("{}.name", reference.path))
+                .fix("add the Service, or pass its file with -f");
+            weaken(&mut finding, doubt);
+            self.expected.findings.push(finding);
+        }
+        "created elsewhere, since the files have no Service in that namespace"
     }
 
     /// Why the Service `key` may exist although its name fits nothing: its namespace has an unrendered chart. Unless
