@@ -198,9 +198,8 @@ test-migration: migration-peer .venv/migration ## Migrate a real Envoy Gateway t
 	hack/test-migration.sh "$(PEER_CHART)" "$(PEER_IMAGE)" "$(or $(BINARIES),$(TARGET)/debug)"
 
 .PHONY: chaos
-chaos: ## Inject faults under counted traffic in a local cluster ([CHAOS="--seed 2 --minutes 60"] [BINARIES=DIR])
-	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
-	hack/chaos.sh "$(or $(BINARIES),$(TARGET)/debug)" $(CHAOS)
+chaos: $(if $(BINARIES),,build) ## Inject faults under counted traffic in a local cluster, with the release binaries ([CHAOS="--seed 2 --minutes 60"] [BINARIES=DIR])
+	hack/chaos.sh "$(or $(BINARIES),$(TARGET)/release)" $(CHAOS)
 
 conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…] [FEATURES=all] [PROXY_PROFILE=Lean], see docs/reference/conformance.md)
 	tests/cluster-tools/conformance/run.sh

@@ -38,8 +38,7 @@ each_step() {
   "$1" full        limits       "largest objects"         make limits
   "$1" full        cluster-long "long cluster tests"      cluster_tests --long
   "$1" full        ipv6         "IPv6"                    as_root make test-ipv6
-  # The unoptimized agent patches 1,000 routes too slowly for the test's limit of 5 s.
-  "$1" full-alone  chaos        "chaos"                   as_root make chaos CHAOS="--routes 200"
+  "$1" full-alone  chaos        "chaos"                   unoptimized_chaos
 
   "$1" release     -            "sizes"                   make size
   "$1" release     -            "cargo install"           cargo install --quiet --locked --path plugin --root "$scratch/installed"
@@ -98,6 +97,12 @@ ingress_samples() {
 vendored_protos() {
   cargo vendor --quiet --locked --respect-source-config "$scratch/vendor" >"$scratch/vendored.toml" &&
     CARGO_TARGET_DIR=$scratch/from-vendor make protos CARGO_FLAGS="--offline --config $scratch/vendored.toml"
+}
+
+# The unoptimized agent patches 1,000 routes too slowly for the test's limit of 5 s.
+unoptimized_chaos() {
+  cargo build --locked --bin gateway-agent --bin kubectl-gateway &&
+    as_root make chaos BINARIES="${CARGO_TARGET_DIR:-target}/debug" CHAOS="--routes 200"
 }
 
 cluster_flags=
