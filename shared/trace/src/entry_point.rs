@@ -13,7 +13,7 @@ use gateway_ir::listener::tcp::TcpListener;
 use gateway_ir::xds::Xds;
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::foreign::ports::{ClientTarget, PortMapping};
-use gateway_reports::foreign::published::Published;
+use gateway_reports::foreign::published::PublishedList;
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment, RouteKind};
 
 use crate::request::{Protocol, Request};
@@ -536,7 +536,7 @@ fn declares_address(context: &ExplainContext<'_>, gateway: &ObjectKey, address: 
     let Some(gateway) = context.outcome.resources.gateways().get(gateway) else {
         return false;
     };
-    let published = Published::Addresses.of(&gateway.metadata).unwrap_or_default();
+    let published = PublishedList::Addresses.of(&gateway.metadata).unwrap_or_default();
     published.contains(&address)
         || gateway
             .spec

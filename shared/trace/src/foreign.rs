@@ -16,7 +16,7 @@ use gateway_reports::foreign::layers::{
 };
 use gateway_reports::foreign::owners::Owner;
 use gateway_reports::foreign::ports::PortMapping;
-use gateway_reports::foreign::published::Published;
+use gateway_reports::foreign::published::PublishedList;
 use gateway_reports::subjects::rule::is_of_rule;
 use gateway_translate::decision::{FaultCondition, ParentOutcome, RouteFragment, RouteKind};
 use gateway_translate::engine::assembly::RouteId;
@@ -114,7 +114,7 @@ fn refusal(context: &ExplainContext<'_>, layers: &[LayerResult]) -> Option<Findi
 /// Adds how the client reaches the listener of `gateway`. Returns why it may not.
 fn add_address(context: &ExplainContext<'_>, gateway: &ObjectKey, trace: &mut Trace) -> Option<String> {
     let copy = &context.adopted()?.outcome.resources;
-    let addresses = Published::Addresses.of(&copy.gateways().get(gateway)?.metadata)?;
+    let addresses = PublishedList::Addresses.of(&copy.gateways().get(gateway)?.metadata)?;
     trace.addresses = addresses.into_iter().map(str::to_owned).collect();
 
     let port = trace.request.port;

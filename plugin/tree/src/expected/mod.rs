@@ -31,7 +31,7 @@ use gateway_findings::catalogue::{
 use gateway_findings::columns::Basis;
 use gateway_findings::report::{Finding, ReportedObject};
 use gateway_findings::words::list;
-use gateway_offline::cluster::stand_in_gateway::{self, ListenerStyle, Referrer};
+use gateway_offline::cluster::stand_in_gateway::{self, GatewayReferrer, ListenerStyle};
 use gateway_offline::other_controllers::UNKNOWN_CONTROLLER;
 use gateway_reports::facts::sources::{Unknowns, weaken};
 use gateway_resources::decode::{self, DecodedObject, ManifestFinding};
@@ -656,7 +656,7 @@ impl Search<'_> {
         let referrers = references.iter().map(
             |Reference {
                  from: (kind, _), value, ..
-             }| Referrer { kind, reference: value },
+             }| GatewayReferrer { kind, reference: value },
         );
         let spec = stand_in_gateway::spec(
             ASSUMED,

@@ -5,7 +5,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 
 /// Something that was read to find a problem. If the source doesn't have it right, the problem may be untrue.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Lookup {
+pub enum ProblemLookup {
     /// The problem's own field.
     OwnField,
     /// Another object as a whole.

@@ -5,5 +5,5 @@ mod lookup;
 mod value;
 
 pub use layer::{LayerResult, reported};
-pub use lookup::Lookup;
+pub use lookup::ProblemLookup;
 pub use value::{Problem, Referent, state_doubt, states_doubt};

@@ -6,7 +6,7 @@ use gateway_api::diagnostic::{Diagnostic, Remedy};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::kubernetes::metadata::Timestamp;
 
-use super::lookup::Lookup;
+use super::lookup::ProblemLookup;
 use crate::catalogue::FindingType;
 use crate::columns::Columns;
 use crate::fix::Fix;
@@ -15,7 +15,7 @@ use crate::report::{Fact, Finding, REFERS_TO, ReportedObject, Severity};
 /// The label of the evidence that marks a finding that rests on a partial result or an assumption.
 const UNCERTAIN: &str = "uncertain";
 
-/// One occurrence of an entry of the catalogue. Nothing is decided by its `cause`, `evidence` or `fix`.
+/// One occurrence of an entry of the catalogue. Its `cause` is only compared as a whole, to find repetitions.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Problem {
     /// Its entry.
@@ -37,7 +37,7 @@ pub struct Problem {
     /// The problem of which it is only the effect.
     pub caused_by: Option<Box<Self>>,
     /// What it rests on, besides what follows from its code and its field.
-    pub lookups: Vec<Lookup>,
+    pub lookups: Vec<ProblemLookup>,
     /// Whether it only lacks a ReferenceGrant, although its code also has other faults.
     pub lacks_grant: bool,
     /// Why it may be untrue, worded to follow "because".
@@ -147,7 +147,7 @@ impl Problem {
 
     /// The same problem, which also rests on `lookups`.
     #[must_use]
-    pub fn resting_on(mut self, lookups: impl IntoIterator<Item = Lookup>) -> Self {
+    pub fn resting_on(mut self, lookups: impl IntoIterator<Item = ProblemLookup>) -> Self {
         self.lookups.extend(lookups);
         self
     }
@@ -157,7 +157,7 @@ impl Problem {
     pub fn for_fault(mut self, fault: &Diagnostic) -> Self {
         self.reason = fault.reason;
         match fault.remedy.as_deref() {
-            Some(Remedy::SwitchOn(_)) => self.lookups.push(Lookup::Configuration),
+            Some(Remedy::SwitchOn(_)) => self.lookups.push(ProblemLookup::Configuration),
             Some(Remedy::Grant) => self.lacks_grant = true,
             Some(Remedy::Instead(_) | Remedy::Ask) | None => {}
         }

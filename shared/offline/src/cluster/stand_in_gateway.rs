@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 /// A reference to the Gateway.
 #[derive(Clone, Copy, Debug)]
-pub struct Referrer<'r> {
+pub struct GatewayReferrer<'r> {
     /// The kind of the object that has it.
     pub kind: &'r str,
     /// The parentRef or targetRef.
@@ -35,7 +35,7 @@ struct Listener {
     port: u64,
 }
 
-impl Referrer<'_> {
+impl GatewayReferrer<'_> {
     fn section(&self) -> Option<&str> {
         self.reference.get("sectionName")?.as_str()
     }
@@ -83,7 +83,7 @@ impl ListenerStyle<'_> {
 }
 
 /// A listener for each name, port and protocol that `referrers` need.
-fn listeners(mut referrers: Vec<Referrer<'_>>, style: ListenerStyle<'_>) -> Vec<Listener> {
+fn listeners(mut referrers: Vec<GatewayReferrer<'_>>, style: ListenerStyle<'_>) -> Vec<Listener> {
     // The references that say the most come first, and a Route decides about the protocol before a policy does.
     referrers.sort_by_key(|referrer| {
         (
@@ -123,7 +123,7 @@ fn listeners(mut referrers: Vec<Referrer<'_>>, style: ListenerStyle<'_>) -> Vec<
 }
 
 /// The spec of a Gateway of `class` that admits all of `referrers`.
-pub fn spec(class: &str, referrers: Vec<Referrer<'_>>, style: ListenerStyle<'_>) -> Value {
+pub fn spec(class: &str, referrers: Vec<GatewayReferrer<'_>>, style: ListenerStyle<'_>) -> Value {
     let everywhere = json!({"namespaces": {"from": "All"}});
     let mut manifests = Vec::new();
     for Listener { name, protocol, port } in listeners(referrers, style) {

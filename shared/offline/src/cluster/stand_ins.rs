@@ -11,7 +11,7 @@ use gateway_resources::reference_finder::{Recognition, Reference};
 use gateway_resources::{Resources, decode};
 use serde_json::{Value, json};
 
-use super::stand_in_gateway::{self, ListenerStyle, Referrer};
+use super::stand_in_gateway::{self, GatewayReferrer, ListenerStyle};
 
 /// The class of placeholder Gateways. No real name has a space.
 const CLASS: &str = "unknown class";
@@ -47,7 +47,7 @@ fn placeholder_specs<'v>(
     controller: &str,
 ) -> BTreeMap<ObjectId, Value> {
     let mut specs: BTreeMap<ObjectId, Value> = BTreeMap::new();
-    let mut gateways: BTreeMap<ObjectKey, Vec<Referrer<'v>>> = BTreeMap::new();
+    let mut gateways: BTreeMap<ObjectKey, Vec<GatewayReferrer<'v>>> = BTreeMap::new();
     let others = other_controllers(referrers.clone(), controller);
     for (kind, object) in referrers {
         let own_key = key_of(object);
@@ -62,7 +62,7 @@ fn placeholder_specs<'v>(
             }
             match named_kind {
                 ObjectKind::Gateway if reference.path.starts_with("spec.parentRef") => {
-                    gateways.entry(key).or_default().push(Referrer {
+                    gateways.entry(key).or_default().push(GatewayReferrer {
                         kind: kind.names().kind,
                         reference: reference.value,
                     });

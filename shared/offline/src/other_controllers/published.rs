@@ -6,7 +6,7 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_reports::direct::reading::ObjectId;
 use gateway_reports::facts::{items_at, value_at};
-use gateway_reports::foreign::published::Published;
+use gateway_reports::foreign::published::PublishedList;
 use serde_json::Value;
 
 use crate::cluster::translation::key_of;
@@ -62,10 +62,10 @@ impl<'a> Publications<'a> {
             );
         }
         let lists = [
-            (Published::Addresses, addresses),
-            (Published::Services, Vec::from_iter(services)),
+            (PublishedList::Addresses, addresses),
+            (PublishedList::Services, Vec::from_iter(services)),
             (
-                Published::Features,
+                PublishedList::Features,
                 strings(stored, "status.supportedFeatures", &["name"]),
             ),
         ];

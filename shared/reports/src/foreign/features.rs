@@ -6,7 +6,7 @@ use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
 use gateway_translate::decision::RouteKind;
 
-use super::published::Published;
+use super::published::PublishedList;
 use crate::facts::{ExplainContext, items_at, value_at};
 
 /// The fields of a rule, each with the feature that it needs. Newer features are left out, since a controller may have
@@ -37,7 +37,7 @@ pub(super) fn unsupported(
 ) -> Option<Vec<Problem>> {
     let copy = &context.adopted()?.outcome.resources;
     let class = &copy.gateways().get(gateway)?.spec.gateway_class_name;
-    let supported = Published::Features.of(&copy.gateway_classes().get(&ObjectKey::cluster(class))?.metadata)?;
+    let supported = PublishedList::Features.of(&copy.gateway_classes().get(&ObjectKey::cluster(class))?.metadata)?;
     if supported.is_empty() || route.kind != RouteKind::Http.kind() {
         return None;
     }

@@ -5,7 +5,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_resources::{Resources, ServiceOwner};
 use serde_json::json;
 
-use super::published::Published;
+use super::published::PublishedList;
 
 /// What a client connects to.
 #[derive(Clone, Copy, Debug)]
@@ -44,7 +44,7 @@ struct Forward {
 /// Whether `gateway` is another controller's, in the adopted copy `resources`.
 pub(crate) fn is_adopted(resources: &Resources, gateway: &ObjectKey) -> bool {
     let found = resources.gateways().get(gateway);
-    found.is_some_and(|object| Published::Services.of(&object.metadata).is_some())
+    found.is_some_and(|object| PublishedList::Services.of(&object.metadata).is_some())
 }
 
 impl ClientTarget<'_> {
@@ -61,7 +61,7 @@ impl ClientTarget<'_> {
         let Some(object) = resources.gateways().get(gateway) else {
             return PortMapping::Same;
         };
-        let Some(services) = Published::Services.of(&object.metadata) else {
+        let Some(services) = PublishedList::Services.of(&object.metadata) else {
             return PortMapping::Same;
         };
         let mut listeners = Vec::from_iter(&object.spec.listeners);

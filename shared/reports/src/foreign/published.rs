@@ -6,7 +6,7 @@ use gateway_api::kubernetes::metadata::ObjectMeta;
 
 /// A list that an object of the adopted copy carries.
 #[derive(Clone, Copy, Debug)]
-pub enum Published {
+pub enum PublishedList {
     /// The `status.addresses` of a Gateway.
     Addresses,
     /// The Services that have one of those addresses, as `namespace/name`.
@@ -15,7 +15,7 @@ pub enum Published {
     Features,
 }
 
-impl Published {
+impl PublishedList {
     /// The name of its annotation. Kubernetes allows no space in one, so no real object has it.
     pub const fn annotation(self) -> &'static str {
         match self {

@@ -5,7 +5,7 @@ use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawKind;
 use gateway_findings::catalogue::{ATTACHED_TO_NOTHING, BACKEND_INVALID, NO_READY_ENDPOINTS, POLICY_UNFIT};
 use gateway_findings::columns::{Basis, Effect};
-use gateway_findings::problem::{Lookup, Problem};
+use gateway_findings::problem::{Problem, ProblemLookup};
 use gateway_findings::report::ReportedObject;
 use gateway_resources::reference_finder::{Recognition, Reference};
 use gateway_translate::decision::RouteKind;
@@ -21,44 +21,44 @@ pub(super) fn of(
     subject: &ReportedObject,
     gateways: &[ObjectKey],
     problem: &Problem,
-) -> Vec<Lookup> {
+) -> Vec<ProblemLookup> {
     let columns = problem.columns();
-    let mut lookups = vec![Lookup::OwnField];
+    let mut lookups = vec![ProblemLookup::OwnField];
     let needs_envoy_proxy = depends_on_envoy_proxy(context, problem);
     for gateway in gateways {
         if needs_envoy_proxy || columns.rests_on(Basis::Listeners) {
-            lookups.push(Lookup::Referent(ObjectKind::Gateway, gateway.clone()));
+            lookups.push(ProblemLookup::Referent(ObjectKind::Gateway, gateway.clone()));
         }
         if needs_envoy_proxy {
             lookups.extend(
                 settings_of(context, gateway)
                     .into_iter()
-                    .map(|(kind, key)| Lookup::Referent(kind, key)),
+                    .map(|(kind, key)| ProblemLookup::Referent(kind, key)),
             );
         }
     }
     lookups.extend_from_slice(&problem.lookups);
     if depends_on_configuration(context, problem) {
-        lookups.push(Lookup::Configuration);
+        lookups.push(ProblemLookup::Configuration);
     }
 
     let mut fields = field_values(context, problem);
     if columns.rests_on(Basis::AllowedRoutes) {
-        lookups.extend(ObjectKind::named(&subject.kind).map(|kind| Lookup::Object(kind, subject.object_key())));
+        lookups.extend(ObjectKind::named(&subject.kind).map(|kind| ProblemLookup::Object(kind, subject.object_key())));
         if let Some(namespace) = &problem.refers_to
             && fields
                 .iter()
                 .any(|allowed| allowed.value.get("from").is_some_and(|from| from == "Selector"))
         {
-            lookups.push(Lookup::Referent(ObjectKind::Namespace, namespace.key.clone()));
+            lookups.push(ProblemLookup::Referent(ObjectKind::Namespace, namespace.key.clone()));
         }
     }
     if columns.rests_on(Basis::AllRoutes) {
-        lookups.push(Lookup::AllRoutes);
+        lookups.push(ProblemLookup::AllRoutes);
     }
     if problem.path.is_none() {
         if problem.code == ATTACHED_TO_NOTHING {
-            lookups.push(Lookup::AllTargets);
+            lookups.push(ProblemLookup::AllTargets);
         }
         let object = &problem.object;
         fields.extend(field_of_object(
@@ -105,7 +105,7 @@ fn add_reference(
     problem: &Problem,
     reference: &Reference<'_>,
     namespace: &str,
-    lookups: &mut Vec<Lookup>,
+    lookups: &mut Vec<ProblemLookup>,
 ) {
     let Some(kind) = ObjectKind::named(reference.kind) else {
         let is_registered = context
@@ -115,9 +115,9 @@ fn add_reference(
             .iter()
             .any(|known| known.kind == reference.kind);
         lookups.push(if is_registered {
-            Lookup::List(ObjectKind::Extension, String::new())
+            ProblemLookup::List(ObjectKind::Extension, String::new())
         } else {
-            Lookup::Configuration
+            ProblemLookup::Configuration
         });
         return;
     };
@@ -133,11 +133,14 @@ fn add_reference(
     let key = reference.key(namespace);
     let lacks_grant = problem.lacks_grant || problem.columns().rests_on(Basis::Grant);
     if !lacks_grant {
-        lookups.push(Lookup::Referent(kind, key.clone()));
+        lookups.push(ProblemLookup::Referent(kind, key.clone()));
     }
     let is_parent = matches!(kind, ObjectKind::Gateway | ObjectKind::ListenerSet);
     if kind.names().namespaced && !is_parent && *key.namespace != *namespace {
-        lookups.push(Lookup::List(ObjectKind::ReferenceGrant, key.namespace.to_string()));
+        lookups.push(ProblemLookup::List(
+            ObjectKind::ReferenceGrant,
+            key.namespace.to_string(),
+        ));
     }
 
     let is_used = !lacks_grant
@@ -149,7 +152,10 @@ fn add_reference(
         .is_some();
     let needs_endpoints = problem.code == NO_READY_ENDPOINTS || (is_used && !is_route && problem.is_error());
     if needs_endpoints && matches!(kind, ObjectKind::Service | ObjectKind::ServiceImport) {
-        lookups.push(Lookup::List(ObjectKind::EndpointSlice, key.namespace.to_string()));
+        lookups.push(ProblemLookup::List(
+            ObjectKind::EndpointSlice,
+            key.namespace.to_string(),
+        ));
     }
     if is_used && !is_parent && problem.columns().rests_on(Basis::Secret) {
         add_data_behind(context, problem, kind, key, lookups);
@@ -162,7 +168,7 @@ fn add_data_behind(
     problem: &Problem,
     kind: ObjectKind,
     key: ObjectKey,
-    lookups: &mut Vec<Lookup>,
+    lookups: &mut Vec<ProblemLookup>,
 ) {
     let mut named = direct_references(context, kind.names().kind, &key);
     if [BACKEND_INVALID, POLICY_UNFIT].contains(&problem.code) {
@@ -177,7 +183,7 @@ fn add_data_behind(
         if let Some(kind @ (ObjectKind::Secret | ObjectKind::ConfigMap | ObjectKind::ClusterTrustBundle)) =
             ObjectKind::named(&kind)
         {
-            lookups.push(Lookup::Referent(kind, key));
+            lookups.push(ProblemLookup::Referent(kind, key));
         }
     }
 }

@@ -37,6 +37,9 @@ pub fn under(
 /// The `layers` of `subject`, with the problems that rest on a gap of files withdrawn or made warnings. A layer that had no
 /// other error is unknown. In a cluster, `direct::reconcile` asks the statuses instead.
 pub fn apply(context: &ExplainContext<'_>, subject: &ReportedObject, mut layers: Vec<LayerResult>) -> Vec<LayerResult> {
+    if context.sources.unknowns == Unknowns::default() {
+        return layers;
+    }
     let mut earlier: Option<Gap> = None;
     for layer in &mut layers {
         let gap = respond(context, subject, layer, earlier.as_ref());

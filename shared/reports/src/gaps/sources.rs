@@ -4,7 +4,7 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue::{ATTACHED_TO_NOTHING, NO_ROUTES};
 use gateway_findings::columns::{Authority, Basis};
-use gateway_findings::problem::{Lookup, Problem};
+use gateway_findings::problem::{Problem, ProblemLookup};
 
 use crate::facts::ExplainContext;
 use crate::facts::sources::{ApproximateRoute, Doubt, Unknowns};
@@ -39,43 +39,48 @@ impl GapResponse {
 }
 
 /// What the user couldn't read of a cluster.
-pub(super) fn of_cluster(context: &ExplainContext<'_>, problem: &Problem, lookup: &Lookup) -> Option<Gap> {
+pub(super) fn of_cluster(context: &ExplainContext<'_>, problem: &Problem, lookup: &ProblemLookup) -> Option<Gap> {
     let unread = &context.cluster_read()?.unread;
     let why = match lookup {
-        Lookup::OwnField => context.why_unread(ObjectKind::named(&problem.object.kind)?, &problem.object.object_key()),
-        Lookup::Object(kind, key) | Lookup::Referent(kind, key) => context.why_unread(*kind, key),
-        Lookup::List(kind, namespace) => unread.list(*kind, namespace).or_else(|| {
+        ProblemLookup::OwnField => {
+            context.why_unread(ObjectKind::named(&problem.object.kind)?, &problem.object.object_key())
+        }
+        ProblemLookup::Object(kind, key) | ProblemLookup::Referent(kind, key) => context.why_unread(*kind, key),
+        ProblemLookup::List(kind, namespace) => unread.list(*kind, namespace).or_else(|| {
             let (_, why) = unread
                 .failed()
                 .find(|((other, key), _)| other == kind && *key.namespace == **namespace)?;
             Some(why.clone())
         }),
-        Lookup::AllRoutes | Lookup::AllTargets => unread.of_routing(),
-        Lookup::Configuration => unread.configuration.clone(),
-        Lookup::Matches(..) | Lookup::Hostname(_) => None,
+        ProblemLookup::AllRoutes | ProblemLookup::AllTargets => unread.of_routing(),
+        ProblemLookup::Configuration => unread.configuration.clone(),
+        ProblemLookup::Matches(..) | ProblemLookup::Hostname(_) => None,
     };
     Some(GapResponse::AskStatus.because(&why?))
 }
 
 /// What files don't show of their cluster.
-pub(super) fn of_files(unknowns: &Unknowns, problem: &Problem, lookup: &Lookup) -> Option<Gap> {
+pub(super) fn of_files(unknowns: &Unknowns, problem: &Problem, lookup: &ProblemLookup) -> Option<Gap> {
     let id = |kind: &ObjectKind, key: &ObjectKey| (kind.names().kind.to_owned(), key.clone());
     match lookup {
-        Lookup::OwnField => at_own_field(unknowns, problem),
-        Lookup::Object(kind, key) => first_doubt(unknowns.doubts.get(&id(kind, key))?, problem, str::is_empty),
-        Lookup::Matches(kind, key) => {
+        ProblemLookup::OwnField => at_own_field(unknowns, problem),
+        ProblemLookup::Object(kind, key) => first_doubt(unknowns.doubts.get(&id(kind, key))?, problem, str::is_empty),
+        ProblemLookup::Matches(kind, key) => {
             Some(GapResponse::Warn.because(&unknowns.approximate.get(&id(kind, key))?.reason))
         }
-        Lookup::Hostname(name) => {
+        ProblemLookup::Hostname(name) => {
             let has_variable = unknowns
                 .placeholders
                 .iter()
                 .any(|placeholder| name.contains(placeholder));
             has_variable.then(|| GapResponse::Withdraw.because("a hostname has a variable without a value"))
         }
-        Lookup::AllRoutes => Some(GapResponse::Withdraw.because(unknowns.routes.as_ref()?)),
+        ProblemLookup::AllRoutes => Some(GapResponse::Withdraw.because(unknowns.routes.as_ref()?)),
         // The reader of files lists these at each field that needs them.
-        Lookup::Referent(..) | Lookup::List(..) | Lookup::AllTargets | Lookup::Configuration => None,
+        ProblemLookup::Referent(..)
+        | ProblemLookup::List(..)
+        | ProblemLookup::AllTargets
+        | ProblemLookup::Configuration => None,
     }
 }
 

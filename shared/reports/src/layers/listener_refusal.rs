@@ -8,7 +8,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{RawId, RawKind};
 use gateway_findings::catalogue;
 use gateway_findings::fix::{self, Fix, candidates, namespaces};
-use gateway_findings::problem::{Lookup, Problem, Referent};
+use gateway_findings::problem::{Problem, ProblemLookup, Referent};
 use gateway_findings::report::{Fact, ReportedObject};
 use gateway_findings::words::list;
 use gateway_ir::infra::PORTS_OF_THE_PROXY;
@@ -408,7 +408,7 @@ impl<'a> AttachmentContext<'a> {
                 self.subject.clone(),
                 format!("{wanted} belongs to listener {closer}, whose hostname is more specific"),
             )
-            .resting_on(self.hostnames().iter().cloned().map(Lookup::Hostname))
+            .resting_on(self.hostnames().iter().cloned().map(ProblemLookup::Hostname))
             .at("spec.hostnames")
             .fact("asked", wanted)
             .fixes(self.other_listeners());
@@ -437,7 +437,7 @@ impl<'a> AttachmentContext<'a> {
                     .iter()
                     .cloned()
                     .chain(hostname.map(str::to_owned))
-                    .map(Lookup::Hostname),
+                    .map(ProblemLookup::Hostname),
             )
             .at("spec.hostnames")
             .fact("allowed", format!("{allowed} ({path} of {target})"))

@@ -14,7 +14,7 @@ use gateway_api::kubernetes::namespace::Namespace;
 use gateway_documents::similar::similar;
 use gateway_findings::catalogue::{self, FindingType};
 use gateway_findings::fix::{self, Fix, candidates, namespaces};
-use gateway_findings::problem::{Lookup, Problem, Referent};
+use gateway_findings::problem::{Problem, ProblemLookup, Referent};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
@@ -573,7 +573,7 @@ fn controller_without_class(context: &ExplainContext<'_>, class: &str, controlle
     catalogue::FOREIGN_CLASS
         .problem(subject, cause)
         .at(CONTROLLER_NAME)
-        .resting_on([Lookup::List(ExplainKind::GatewayClass.row(), String::new())])
+        .resting_on([ProblemLookup::List(ExplainKind::GatewayClass.row(), String::new())])
         .fix(change_class)
         .fix(format!(
             "or set `gateway.controllerName: {controller}` in the agent's configuration"

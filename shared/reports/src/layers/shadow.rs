@@ -8,7 +8,7 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
-use gateway_findings::problem::{Lookup, Problem, Referent};
+use gateway_findings::problem::{Problem, ProblemLookup, Referent};
 use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::list;
 use gateway_ir::destination::RouteDestination;
@@ -82,7 +82,7 @@ pub(crate) fn problems(
             problem.refers_to = Some(Referent::new(kind, key));
             problem
                 .lookups
-                .extend(ObjectKind::named(kind).map(|kind| Lookup::Matches(kind, key.clone())));
+                .extend(ObjectKind::named(kind).map(|kind| ProblemLookup::Matches(kind, key.clone())));
         }
         if has_known_matches(context, route.kind.kind(), &route.key) {
             problems.push(problem);

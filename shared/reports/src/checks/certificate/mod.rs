@@ -5,7 +5,7 @@ pub(crate) mod expiry;
 use gateway_api::gateway_api::gateway::listener::ProtocolType;
 use gateway_evidence::certificate::{covers, in_pem};
 use gateway_findings::catalogue::CERTIFICATE_FOR_ANOTHER_NAME;
-use gateway_findings::problem::{Lookup, Problem};
+use gateway_findings::problem::{Problem, ProblemLookup};
 use gateway_findings::words::list;
 use gateway_translate::decision::ParentDecision;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
@@ -54,7 +54,13 @@ fn mismatch_problem(
     );
     let problem = CERTIFICATE_FOR_ANOTHER_NAME
         .problem(parent, cause)
-        .resting_on(names.iter().cloned().chain([hostname.to_owned()]).map(Lookup::Hostname))
+        .resting_on(
+            names
+                .iter()
+                .cloned()
+                .chain([hostname.to_owned()])
+                .map(ProblemLookup::Hostname),
+        )
         .at(format!("spec.listeners[{index}].tls.certificateRefs"))
         .fix(format!("use a certificate for {hostname}, or correct the hostname"));
     Some(problem)
