@@ -71,4 +71,4 @@ trap 'exit 143' TERM
   hack/cluster.sh exec "$release/kubectl-gateway" install --yes --image "$AGENT_IMAGE" --gateway-class "$class" \
     --gateway-api-crds "$definitions" --config "$config"
 } >&2
-hack/cluster.sh exec tests/cluster-tools/bench "${arguments[@]}"
+hack/cluster.sh exec tests/cluster-tools/bench --plugin "$release/kubectl-gateway" "${arguments[@]}"

@@ -340,7 +340,7 @@ impl SupportBundle {
         let subject = context.subject_of(*kind, &resolve(context, *kind, key));
         let recorded = recorded_reports
             .iter()
-            .find(|report| is_same_object(&report.object, &subject));
+            .find(|report| report.object.is_same_object(&subject));
 
         if let Some(recorded) = recorded.cloned() {
             // The report was recorded with all layers, and `Report::new` applies `--all` to them.
@@ -630,16 +630,12 @@ fn with_archived_placeholders(object: &AnyObject, archived: &Resources) -> (AnyO
     (aligned, has_placeholders)
 }
 
-fn is_same_object(first: &ReportedObject, second: &ReportedObject) -> bool {
-    first.kind == second.kind && first.key() == second.key()
-}
-
 /// Whether `object` is a Route of the traced host, or another object in a namespace that the request passes.
 fn may_affect(object: &ReportedObject, traced: &Trace) -> bool {
     let routes = traced.considered.iter().filter_map(|route| route.object.as_ref());
     let mut on_the_way = routes.chain(&traced.gateway);
     if object.kind.ends_with("Route") {
-        return on_the_way.any(|passed| is_same_object(passed, object));
+        return on_the_way.any(|passed| passed.is_same_object(object));
     }
     object.namespace.is_empty()
         || traced.gateway.is_none()

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use crate::columns::{Authority, Basis, Columns, Course, Effect, Intent};
+use crate::columns::{FindingTraits, Persistence, ProblemBasis, RequestEffect, RuleSource, UserIntent};
 use crate::fix::Fix;
 use crate::report::{Fact, Finding, ReportedObject, Severity};
 
@@ -80,7 +80,7 @@ impl Finding {
     }
 }
 
-impl Columns {
+impl FindingTraits {
     /// The columns of `definition`.
     pub const fn of(definition: FindingType) -> Self {
         columns_of(definition.number)
@@ -93,13 +93,13 @@ impl Columns {
     }
 }
 
-impl Basis {
+impl ProblemBasis {
     /// The entries that rest on it.
     pub fn entries(self) -> &'static [FindingType] {
-        static BY_BASIS: LazyLock<BTreeMap<Basis, Vec<FindingType>>> = LazyLock::new(|| {
-            let mut by_basis: BTreeMap<Basis, Vec<FindingType>> = BTreeMap::new();
+        static BY_BASIS: LazyLock<BTreeMap<ProblemBasis, Vec<FindingType>>> = LazyLock::new(|| {
+            let mut by_basis: BTreeMap<ProblemBasis, Vec<FindingType>> = BTreeMap::new();
             for definition in CATALOGUE {
-                for basis in Columns::of(*definition).bases {
+                for basis in FindingTraits::of(*definition).bases {
                     by_basis.entry(*basis).or_default().push(*definition);
                 }
             }
@@ -116,14 +116,14 @@ pub fn has_code(finding: &Finding, types: &[FindingType]) -> bool {
 
 /// Whether the finding with this code may be transient: startup, warming and certificate issuance take time.
 pub fn is_transient(code: &str) -> bool {
-    Columns::of_code(code).course == Course::Transient
+    FindingTraits::of_code(code).persistence == Persistence::Transient
 }
 
-/// Declares the catalogue: a constant for each entry, the list of them all, and their [`Columns`].
+/// Declares the catalogue: a constant for each entry, the list of them all, and their [`FindingTraits`].
 macro_rules! catalogue {
     ($(
         $name:ident = $number:literal, $severity:ident, $title:literal,
-        $authority:ident, $course:ident, $intent:ident, rests on [$($basis:ident),*], means [$($effect:ident),*],
+        $rule_source:ident, $persistence:ident, $intent:ident, rests on [$($basis:ident),*], means [$($effect:ident),*],
         $cause:literal, $fix:literal;
     )*) => {
         $(#[doc = $title] pub const $name: FindingType = FindingType {
@@ -136,16 +136,16 @@ macro_rules! catalogue {
         /// Every finding, by code.
         pub const CATALOGUE: &[FindingType] = &[$($name),*];
 
-        const fn columns_of(number: u16) -> Columns {
+        const fn columns_of(number: u16) -> FindingTraits {
             match number {
-                $($number => Columns {
-                    authority: Authority::$authority,
-                    course: Course::$course,
-                    intent: Intent::$intent,
-                    bases: &[$(Basis::$basis),*],
-                    effects: &[$(Effect::$effect),*],
+                $($number => FindingTraits {
+                    rule_source: RuleSource::$rule_source,
+                    persistence: Persistence::$persistence,
+                    intent: UserIntent::$intent,
+                    bases: &[$(ProblemBasis::$basis),*],
+                    effects: &[$(RequestEffect::$effect),*],
                 },)*
-                _ => Columns::OF_UNKNOWN_CODE,
+                _ => FindingTraits::OF_UNKNOWN_CODE,
             }
         }
     };

@@ -4,20 +4,20 @@ use crate::report::Severity;
 
 /// How diagnosis treats the problems with one code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Columns {
+pub struct FindingTraits {
     /// Whose rules they follow from.
-    pub authority: Authority,
+    pub rule_source: RuleSource,
     /// Whether they can end without a change.
-    pub course: Course,
+    pub persistence: Persistence,
     /// Whether a user may want them.
-    pub intent: Intent,
-    pub(crate) bases: &'static [Basis],
-    pub(crate) effects: &'static [Effect],
+    pub intent: UserIntent,
+    pub(crate) bases: &'static [ProblemBasis],
+    pub(crate) effects: &'static [RequestEffect],
 }
 
 /// Whose rules a problem follows from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Authority {
+pub enum RuleSource {
     /// Those of Envoy or of this controller. It isn't reported for another controller.
     Envoy,
     /// Those of Gateway API, which hold for every controller.
@@ -28,7 +28,7 @@ pub enum Authority {
 
 /// Whether a problem can end without a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Course {
+pub enum Persistence {
     /// `wait` fails at once.
     Lasting,
     /// `wait` continues: start-up, warming and the issuance of certificates take time.
@@ -37,7 +37,7 @@ pub enum Course {
 
 /// Whether a user may want a problem. Any warning can be acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Intent {
+pub enum UserIntent {
     /// Hardly.
     Mistake,
     /// Healthy systems have the warning often enough to say how to acknowledge it.
@@ -50,7 +50,7 @@ pub enum Intent {
 
 /// What a problem rests on, besides its own field and the objects that this names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Basis {
+pub enum ProblemBasis {
     /// The parents of a Route, and none of its rules.
     Parents,
     /// The listeners of the Gateway, or its other Routes.
@@ -75,7 +75,7 @@ pub enum Basis {
 
 /// What a problem says about requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effect {
+pub enum RequestEffect {
     /// Envoy has nothing to serve the object with.
     NothingServes,
     /// They may not reach the backend, so a NetworkPolicy can be the cause.
@@ -84,30 +84,30 @@ pub enum Effect {
     RuleStillServes,
 }
 
-impl Columns {
+impl FindingTraits {
     /// Those of a newer agent's code.
     pub(crate) const OF_UNKNOWN_CODE: Self = Self {
-        authority: Authority::Envoy,
-        course: Course::Lasting,
-        intent: Intent::Mistake,
+        rule_source: RuleSource::Envoy,
+        persistence: Persistence::Lasting,
+        intent: UserIntent::Mistake,
         bases: &[],
         effects: &[],
     };
 
     /// Whether the problems rest on `basis`.
-    pub fn rests_on(self, basis: Basis) -> bool {
+    pub fn rests_on(self, basis: ProblemBasis) -> bool {
         self.bases.contains(&basis)
     }
 
     /// Whether the problems have `effect`.
-    pub fn means(self, effect: Effect) -> bool {
+    pub fn means(self, effect: RequestEffect) -> bool {
         self.effects.contains(&effect)
     }
 
     /// Whether the annotation can take a problem with this `severity` out of a verdict.
     pub(crate) const fn can_be_acknowledged(self, severity: Severity) -> bool {
         match severity {
-            Severity::Error => matches!(self.intent, Intent::Outcome | Intent::OftenIntendedOutcome),
+            Severity::Error => matches!(self.intent, UserIntent::Outcome | UserIntent::OftenIntendedOutcome),
             Severity::Warning => true,
             Severity::Info => false,
         }

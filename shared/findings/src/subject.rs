@@ -35,6 +35,12 @@ impl ReportedObject {
         }
     }
 
+    /// Whether `other` is the same object, in any generation.
+    #[doc(hidden)]
+    pub fn is_same_object(&self, other: &Self) -> bool {
+        self.kind == other.kind && self.namespace == other.namespace && self.name == other.name
+    }
+
     /// The key under which it is stored.
     pub fn object_key(&self) -> ObjectKey {
         ObjectKey::new(&self.namespace, &self.name)

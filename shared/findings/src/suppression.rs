@@ -3,7 +3,7 @@
 use gateway_api::kubernetes::metadata::ObjectMeta;
 pub use gateway_api::names::SUPPRESS;
 
-use crate::columns::{Columns, Intent};
+use crate::columns::{FindingTraits, UserIntent};
 use crate::query::ExplainKind;
 use crate::report::{Finding, ReportedObject, Severity};
 
@@ -23,7 +23,7 @@ pub fn suppresses(metadata: &ObjectMeta, code: &str) -> bool {
 impl Finding {
     /// Whether the annotation can take it out of a verdict. An error that keeps an object from being served stays.
     pub fn can_be_acknowledged(&self) -> bool {
-        Columns::of_code(&self.code).can_be_acknowledged(self.severity)
+        FindingTraits::of_code(&self.code).can_be_acknowledged(self.severity)
     }
 
     /// Takes it out of the verdict, if it [can be](Self::can_be_acknowledged).
@@ -38,8 +38,8 @@ impl Finding {
     pub fn how_to_acknowledge(&self, subject: &ReportedObject) -> Option<String> {
         if !self.can_be_acknowledged()
             || !matches!(
-                Columns::of_code(&self.code).intent,
-                Intent::OftenIntended | Intent::OftenIntendedOutcome
+                FindingTraits::of_code(&self.code).intent,
+                UserIntent::OftenIntended | UserIntent::OftenIntendedOutcome
             )
         {
             return None;

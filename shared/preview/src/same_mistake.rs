@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use gateway_findings::catalogue::{self, has_code};
-use gateway_findings::columns::{Basis, Columns};
+use gateway_findings::columns::{FindingTraits, ProblemBasis};
 use gateway_findings::fix::{Action, Fix};
 use gateway_findings::report::{Fact, Finding, REFERS_TO, Severity};
 use gateway_findings::words::list;
@@ -87,7 +87,7 @@ fn layer(finding: &Finding) -> Option<char> {
 }
 
 fn has_same_reference(first: &Finding, later: &Finding) -> bool {
-    if first.code != later.code || !Columns::of_code(&first.code).rests_on(Basis::Referent) {
+    if first.code != later.code || !FindingTraits::of_code(&first.code).rests_on(ProblemBasis::Referent) {
         return false;
     }
     // The cause of a listener's finding has the listener's name.

@@ -1,7 +1,7 @@
 //! The answer that a report begins with: the object's state in a few words, and the finding that decides it.
 
 use gateway_findings::catalogue::{self, CATALOGUE, FindingType, has_code};
-use gateway_findings::columns::{Columns, Effect};
+use gateway_findings::columns::{FindingTraits, RequestEffect};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Finding, Layer, LayerCode, LayerName, Report, ReportedObject, Severity, Verdict};
 
@@ -109,7 +109,7 @@ fn broken_predicate(object: &ReportedObject, layer: &Layer, finding: Option<&Fin
         let was_deleted = finding.is_some_and(|finding| finding.since.is_some());
         return if was_deleted { "is missing" } else { "was not found" };
     }
-    if finding.is_some_and(|finding| Columns::of_code(&finding.code).means(Effect::NothingServes)) {
+    if finding.is_some_and(|finding| FindingTraits::of_code(&finding.code).means(RequestEffect::NothingServes)) {
         return "is not serving";
     }
     if is_one_of(&[catalogue::REQUESTS_HANG]) {

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 /// What counts as a reference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Recognition {
+pub enum ReferenceMatching {
     /// The fields that translation reads as references.
     ByField,
     /// Also anything else with the shape of one, so that the Secret of a new field is fetched without a change here.
@@ -34,7 +34,7 @@ impl<'v> Reference<'v> {
         loop {
             let pointer = format!("/{}", path.replace(['.', '['], "/").replace(']', ""));
             if let Some(value) = manifest.pointer(&pointer)
-                && let Some(reference) = Self::read(path, value, Recognition::ByField)
+                && let Some(reference) = Self::read(path, value, ReferenceMatching::ByField)
             {
                 return Some(reference);
             }
@@ -43,23 +43,23 @@ impl<'v> Reference<'v> {
     }
 
     /// The references in and below `value`, which is the field at `path`.
-    pub fn all_in(value: &'v Value, path: &str, recognition: Recognition) -> Vec<Self> {
+    pub fn all_in(value: &'v Value, path: &str, matching: ReferenceMatching) -> Vec<Self> {
         let mut found = Vec::new();
-        collect(value, &mut path.to_owned(), recognition, &mut found);
+        collect(value, &mut path.to_owned(), matching, &mut found);
         found
     }
 
     /// The references of an object of `kind`.
-    pub fn all_of(kind: ObjectKind, manifest: &'v Value, recognition: Recognition) -> Vec<Self> {
+    pub fn all_of(kind: ObjectKind, manifest: &'v Value, matching: ReferenceMatching) -> Vec<Self> {
         // A ReferenceGrant only permits references; it makes none.
         let makes_references = kind.names().group.starts_with("gateway.") && kind != ObjectKind::ReferenceGrant;
         match manifest.get("spec") {
-            Some(spec) if makes_references => Self::all_in(spec, "spec", recognition),
+            Some(spec) if makes_references => Self::all_in(spec, "spec", matching),
             _ => Vec::new(),
         }
     }
 
-    fn read(path: &str, value: &'v Value, recognition: Recognition) -> Option<Self> {
+    fn read(path: &str, value: &'v Value, matching: ReferenceMatching) -> Option<Self> {
         let last_step = path.rsplit('.').next()?;
         let field = last_step.split('[').next()?;
         let name = if field == "gatewayClassName" {
@@ -69,7 +69,7 @@ impl<'v> Reference<'v> {
         };
         let name = name.as_str().filter(|name| !name.is_empty())?;
         let default_kind = match default_kind(path, field) {
-            None if recognition == Recognition::Generous && has_shape_of_reference(value) => "Secret",
+            None if matching == ReferenceMatching::Generous && has_shape_of_reference(value) => "Secret",
             kind => kind?,
         };
         Some(Self {
@@ -108,13 +108,13 @@ fn non_empty<'v>(value: &'v Value, field: &str) -> Option<&'v str> {
     value.get(field)?.as_str().filter(|text| !text.is_empty())
 }
 
-fn collect<'v>(value: &'v Value, path: &mut String, recognition: Recognition, found: &mut Vec<Reference<'v>>) {
-    found.extend(Reference::read(path, value, recognition));
+fn collect<'v>(value: &'v Value, path: &mut String, matching: ReferenceMatching, found: &mut Vec<Reference<'v>>) {
+    found.extend(Reference::read(path, value, matching));
     let length = path.len();
     for (index, item) in value.as_array().into_iter().flatten().enumerate() {
         // Writing to a string can't fail.
         let _ = write!(path, "[{index}]");
-        collect(item, path, recognition, found);
+        collect(item, path, matching, found);
         path.truncate(length);
     }
     for (name, field) in value.as_object().into_iter().flatten() {
@@ -122,7 +122,7 @@ fn collect<'v>(value: &'v Value, path: &mut String, recognition: Recognition, fo
             path.push('.');
         }
         path.push_str(name);
-        collect(field, path, recognition, found);
+        collect(field, path, matching, found);
         path.truncate(length);
     }
 }
@@ -164,8 +164,8 @@ mod tests {
             "parentRefs": [{"name": "edge", "namespace": "infra"}],
             "rules": [{"name": "all", "backendRefs": [{"name": "cart", "port": 80}]}],
         }});
-        for recognition in [Recognition::ByField, Recognition::Generous] {
-            let found = Reference::all_of(ObjectKind::HttpRoute, &route, recognition);
+        for matching in [ReferenceMatching::ByField, ReferenceMatching::Generous] {
+            let found = Reference::all_of(ObjectKind::HttpRoute, &route, matching);
             let named: Vec<String> = found
                 .iter()
                 .map(|found| format!("{} {}", found.kind, found.key("shop")))

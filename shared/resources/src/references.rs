@@ -7,7 +7,7 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use serde_json::Value;
 
-use crate::reference_finder::{Recognition, Reference};
+use crate::reference_finder::{Reference, ReferenceMatching};
 
 /// The objects of the kind `wanted` that `object` may refer to. A reference without a kind may be to a Secret.
 pub fn referenced_by_object(object: &AnyObject, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
@@ -19,7 +19,7 @@ pub fn referenced_by_object(object: &AnyObject, wanted: ObjectKind) -> BTreeSet<
 pub fn referenced_by_manifest(kind: ObjectKind, manifest: &Value, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
     let namespace = manifest.pointer("/metadata/namespace").and_then(Value::as_str);
     keys(
-        &Reference::all_of(kind, manifest, Recognition::Generous),
+        &Reference::all_of(kind, manifest, ReferenceMatching::Generous),
         namespace.unwrap_or("default"),
         wanted,
     )
@@ -27,7 +27,11 @@ pub fn referenced_by_manifest(kind: ObjectKind, manifest: &Value, wanted: Object
 
 /// The objects of the kind `wanted` that `value`, a part of an object in `namespace`, may refer to.
 pub fn referenced_by_value(value: &Value, namespace: &str, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
-    keys(&Reference::all_in(value, "", Recognition::Generous), namespace, wanted)
+    keys(
+        &Reference::all_in(value, "", ReferenceMatching::Generous),
+        namespace,
+        wanted,
+    )
 }
 
 fn keys(references: &[Reference<'_>], namespace: &str, wanted: ObjectKind) -> BTreeSet<ObjectKey> {

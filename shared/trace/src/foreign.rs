@@ -5,7 +5,7 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::assumed::ASSUMED_ADDRESS;
 use gateway_findings::catalogue::{FEATURE_NOT_SUPPORTED, USELESS_REDIRECT, has_code};
-use gateway_findings::columns::{Basis, Columns, Effect};
+use gateway_findings::columns::{FindingTraits, ProblemBasis, RequestEffect};
 use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Finding, LayerName, ReportedObject, Severity, Verdict};
@@ -76,7 +76,7 @@ fn for_owner(context: &ExplainContext<'_>, owner: &Owner, gateway: &ObjectKey, m
         .filter(|finding| !has_code(finding, &[FEATURE_NOT_SUPPORTED]))
         .find(|finding| {
             let is_loop = trace.answer.location.is_some() && has_code(finding, &[USELESS_REDIRECT]);
-            is_loop || !Columns::of_code(&finding.code).means(Effect::RuleStillServes)
+            is_loop || !FindingTraits::of_code(&finding.code).means(RequestEffect::RuleStillServes)
         })
         .cloned();
     let is_failure_confirmed = !trace.succeeds() && layers.iter().any(|layer| layer.verdict == Verdict::No);
@@ -107,7 +107,7 @@ fn refusal(context: &ExplainContext<'_>, layers: &[LayerResult]) -> Option<Findi
     let attachment = layers.first()?;
     let problem = attachment.problems.first()?;
     let is_refused =
-        has_statuses(context) && attachment.verdict == Verdict::No && !problem.columns().rests_on(Basis::Grant);
+        has_statuses(context) && attachment.verdict == Verdict::No && !problem.columns().rests_on(ProblemBasis::Grant);
     is_refused.then(|| problem.clone().into())
 }
 
@@ -236,7 +236,7 @@ fn findings(layers: &[LayerResult], trace: &Trace) -> Vec<Finding> {
                 return is_of_rule(problem, route, winner.rule.unwrap_or_default());
             }
             // This listener works, so what breaks a listener is about another one of the Route.
-            trace.request.secure && problem.columns().means(Effect::RuleStillServes)
+            trace.request.secure && problem.columns().means(RequestEffect::RuleStillServes)
         });
     }
     problems.into_iter().map(Finding::from).collect()

@@ -15,9 +15,10 @@ CONCURRENCY = 3
 
 
 def collection(api_version: str, kind: str, namespace: str) -> str:
-    """The path of the objects of a kind whose plural adds an s."""
+    """The path of the objects of a kind."""
     root = "api" if api_version == "v1" else "apis"
-    return f"/{root}/{api_version}/namespaces/{namespace}/{kind.lower()}s"
+    plural = kind.lower().replace("policy", "policie") + "s"
+    return f"/{root}/{api_version}/namespaces/{namespace}/{plural}"
 
 
 class ApiServer:

@@ -36,6 +36,9 @@ class Arguments:
     reuse_backends: bool
     proxies: int | None
     envoy_image: str | None
+    only_scenarios: bool
+    traffic_seconds: int
+    plugin: Path | None
 
 
 def positive(text: str) -> int:
@@ -67,6 +70,12 @@ def writable(text: str) -> Path:
     return path
 
 
+def executable(text: str) -> Path:
+    if not os.path.isfile(text) or not os.access(text, os.X_OK):
+        raise argparse.ArgumentTypeError(f"{text!r} is not an executable file")
+    return Path(text).resolve()
+
+
 def parse() -> Arguments:
     parser = argparse.ArgumentParser(
         prog="bench", description=DESCRIPTION, epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter
@@ -90,6 +99,9 @@ def parse() -> Arguments:
     add("--reuse-backends", action="store_true", help="use the namespace and the Services of an earlier run")
     add("--proxies", type=positive, metavar="N", help="the number of proxies, set with an EnvoyProxy")
     add("--envoy-image", metavar="IMAGE", help="the image of the proxies, set with an EnvoyProxy")
+    add("--only-scenarios", action="store_true", help="keep an earlier run's routes, add the rest, and change none")
+    add("--traffic-seconds", type=positive, default=180, metavar="N", help="how long `in_use` lasts [default: 180]")
+    add("--plugin", type=executable, metavar="FILE", help="the kubectl-gateway whose `status -A` is timed in `in_use`")
     a = parser.parse_args()
     return Arguments(
         gateway_class=a.cls,
@@ -104,4 +116,7 @@ def parse() -> Arguments:
         reuse_backends=a.reuse_backends,
         proxies=a.proxies,
         envoy_image=a.envoy_image,
+        only_scenarios=a.only_scenarios,
+        traffic_seconds=a.traffic_seconds,
+        plugin=a.plugin,
     )

@@ -3,7 +3,7 @@
 import sys
 
 from .api_server import ApiServer
-from .objects import Manifest, echo_server, kubectl, submit
+from .objects import Manifest, echo_server, kubectl, names, submit
 from .waiting import until
 
 # With a Service for each route, each has this many endpoints.
@@ -50,7 +50,6 @@ def start_echo_server(pods: int) -> None:
 
 def create_services(api: ApiServer, numbers: range) -> None:
     """Creates the Services of these routes that don't exist. Their endpoints are the pods of the echo server."""
-    rows = kubectl("get", "services", "-n", "bench", "--no-headers", "--chunk-size=0").splitlines()
-    existing = {row.split()[0] for row in rows}
+    existing = names("services")
     addresses = echo_addresses()
     api.create("bench", [item for i in numbers if f"s{i}" not in existing for item in backend(i, *addresses)])

@@ -10,10 +10,10 @@ from .backends import ECHO_PODS, create_services, start_echo_server
 from .changes import measure_changes
 from .fleet import Fleet
 from .load import create_namespace, measure_load, serve_first_route
-from .objects import bench_route, gateway_objects, kubectl
+from .objects import bench_route, gateway_objects, kubectl, names
 from .report import Result, result, table
 from .scenarios import SCENARIOS
-from .scenarios.setup import Setup
+from .scenarios.setup import Setup, milliseconds_until
 from .usage import pids, rss
 from .waiting import settled
 
@@ -38,7 +38,7 @@ def add_services(numbers: range) -> None:
 
 def start_gateway(arguments: Arguments) -> Fleet:
     kubectl("get", "gatewayclass", arguments.gateway_class)
-    create_namespace(arguments.reuse_backends)
+    create_namespace(arguments.reuse_backends, arguments.only_scenarios)
     start_echo_server(ECHO_PODS if arguments.own_services else 1)
     if arguments.own_services:
         add_services(range(1))
@@ -46,10 +46,25 @@ def start_gateway(arguments: Arguments) -> Fleet:
     return serve_first_route([*gateway, bench_route(0, arguments.own_services)], arguments.proxies or 1)
 
 
+def add_missing_routes(arguments: Arguments, fleet: Fleet) -> Result:
+    """Grows the Gateway to the last size, without measuring that."""
+    size, own_services = arguments.sizes[-1], arguments.own_services
+    existing = names("httproutes")
+    if len(existing) > size:
+        sys.exit(f"error: namespace bench already has {len(existing):,} routes: raise --routes")
+    with api_server.connect() as api:
+        if own_services:
+            create_services(api, range(size))
+        api.create("bench", [bench_route(i, own_services) for i in range(size) if f"r{i}" not in existing])
+    milliseconds_until(lambda: fleet.serves(size - 1), "the last route is served", 0.5)
+    settled(control_plane(arguments.process), size - 1)
+    return {"label": arguments.label, "routes": size, "proxies": len(fleet.proxies), "own_services": own_services}
+
+
 def run_scenarios(arguments: Arguments, fleet: Fleet, results: list[Result]) -> None:
     """Adds the figures of each scenario to the last result."""
     with api_server.connect() as api:
-        setup = Setup(api, arguments.gateway_class, arguments.process, fleet, arguments.sizes[-1])
+        setup = Setup(api, arguments.gateway_class, arguments.process, fleet, arguments.sizes[-1], arguments.traffic_seconds, arguments.plugin)
         for name in arguments.scenarios:
             print(f"scenario {name}", file=sys.stderr)
             results[-1][name] = SCENARIOS[name](setup)
@@ -63,6 +78,9 @@ def main() -> None:
         sys.exit("error: kubectl is not on PATH")
     control_plane(arguments.process)  # Fails before any object is created.
     fleet = start_gateway(arguments)
+    if arguments.only_scenarios:
+        run_scenarios(arguments, fleet, [add_missing_routes(arguments, fleet)])
+        return
     processes = control_plane(arguments.process)
     idle_rss = rss(processes)
     loads, results = [], []

@@ -10,7 +10,7 @@ from pathlib import Path
 from .report import Result
 
 # The figures of which more is better.
-RATES = ("requests.per_s", "endpoints.changes_per_s", "client_requests")
+RATES = ("requests.per_s", "in_use.per_s", "endpoints.changes_per_s", "client_requests")
 
 
 def figures(result: Result, prefix: str = "") -> Iterator[tuple[str, float]]:

@@ -47,14 +47,18 @@ class Fleet:
         return all(got == status and value in (None, header) for got, header in responses)
 
 
-def find_fleet(address: str) -> Fleet:
+def gateway_address() -> str:
+    return kubectl("get", "gateway", "-n", "bench", "bench", "-o", "jsonpath={.status.addresses[0].value}")
+
+
+def find_fleet(address: str, listener_port: int = PORT) -> Fleet:
     """The ready pods behind the load balancer with that address. Without one, the address counts as one proxy."""
     services = json.loads(kubectl("get", "services", "-A", "--field-selector=spec.type=LoadBalancer", "-o", "json"))
     for service in services["items"]:
         if address not in [ingress.get("ip") for ingress in service["status"]["loadBalancer"].get("ingress", [])]:
             continue
         namespace, name = service["metadata"]["namespace"], service["metadata"]["name"]
-        port_names = [port.get("name", "") for port in service["spec"]["ports"] if port["port"] == PORT]
+        port_names = [port.get("name", "") for port in service["spec"]["ports"] if port["port"] == listener_port]
         selector = f"kubernetes.io/service-name={name}"
         slices = json.loads(kubectl("get", "endpointslices", "-n", namespace, "-l", selector, "-o", "json"))
         by_pod = {
@@ -66,4 +70,4 @@ def find_fleet(address: str) -> Fleet:
         }
         if by_pod:
             return Fleet(address, [Proxy(ip, port, pod) for pod, (ip, port) in by_pod.items()])
-    return Fleet(address, [Proxy(address, PORT, None)])
+    return Fleet(address, [Proxy(address, listener_port, None)])

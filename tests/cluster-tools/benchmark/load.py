@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import dataclass
 
 from .clients import get
-from .fleet import Fleet, find_fleet
+from .fleet import Fleet, find_fleet, gateway_address
 from .objects import Manifest, bench_route, kubectl, submit, writes
 from .usage import cpu, rss
 from .waiting import settled, until
@@ -28,9 +28,11 @@ class Load:
     settled: bool
 
 
-def create_namespace(reuse_backends: bool) -> None:
+def create_namespace(reuse_backends: bool, reuse_routes: bool) -> None:
     if not kubectl("get", "namespace", "bench", "--ignore-not-found", "-o", "name"):
         kubectl("create", "namespace", "bench")
+    elif reuse_routes:
+        return
     elif not reuse_backends:
         sys.exit("error: namespace bench already exists: run `kubectl delete namespace bench`, or use a new cluster")
     elif kubectl("get", "gateways,httproutes", "-n", "bench", "-o", "name"):
@@ -44,7 +46,7 @@ def serve_first_route(objects: list[Manifest], proxies: int) -> Fleet:
 
     def ready() -> bool:
         nonlocal address
-        address = kubectl("get", "gateway", "-n", "bench", "bench", "-o", "jsonpath={.status.addresses[0].value}")
+        address = gateway_address()
         return bool(address) and get(address, "r0.example.com")[0] == 200
 
     if not until(ready, 180, 0.5):

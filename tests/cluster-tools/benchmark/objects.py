@@ -7,12 +7,19 @@ import sys
 
 Manifest = dict[str, object]
 
+HTTP_LISTENER: Manifest = {"name": "http", "protocol": "HTTP", "port": 80}
+
 
 def kubectl(*a: str, stdin: str | None = None) -> str:
     r = subprocess.run(["kubectl", *a], input=stdin, capture_output=True, text=True)
     if r.returncode:
         sys.exit(f"error: kubectl {' '.join(a)}: {r.stderr[:500].strip()}")
     return r.stdout
+
+
+def names(resource: str) -> set[str]:
+    rows = kubectl("get", resource, "-n", "bench", "--no-headers", "--chunk-size=0").splitlines()
+    return {row.split()[0] for row in rows}
 
 
 def submit(verb: str, items: list[Manifest]) -> None:
@@ -23,7 +30,7 @@ def gateway_objects(gateway_class: str, proxies: int | None, envoy_image: str | 
     """The Gateway, after an EnvoyProxy if the number of proxies or their image is given."""
     spec: Manifest = {
         "gatewayClassName": gateway_class,
-        "listeners": [{"name": "http", "protocol": "HTTP", "port": 80}],
+        "listeners": [HTTP_LISTENER],
     }
     metadata = {"name": "bench", "namespace": "bench"}
     gateway: Manifest = {"apiVersion": "gateway.networking.k8s.io/v1", "kind": "Gateway", "metadata": metadata}

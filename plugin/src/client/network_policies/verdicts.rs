@@ -1,6 +1,6 @@
 //! Adds blocks to the findings of layers and traces, unless traffic that succeeds contradicts them.
 
-use gateway_findings::columns::{Columns, Effect};
+use gateway_findings::columns::{FindingTraits, RequestEffect};
 use gateway_findings::report::{Finding, Layer, Report, ReportedObject, Severity};
 
 use gateway_trace::report::{LiveResult, Rating, Trace};
@@ -15,7 +15,7 @@ const MIN_CLIENT_SUCCESSES: u64 = 10;
 
 /// Whether a blocked backend causes findings with this code.
 pub(in crate::client) fn is_symptom(code: &str) -> bool {
-    Columns::of_code(code).means(Effect::BackendUnreached)
+    FindingTraits::of_code(code).means(RequestEffect::BackendUnreached)
 }
 
 /// Whether the recent traffic in `report`, which is that of the witness of `block`, has passed it.

@@ -125,10 +125,6 @@ fn rule_index(node: &Node) -> Option<usize> {
     node.id.rsplit('/').next()?.parse().ok()
 }
 
-fn is_same_object(first: &ReportedObject, second: &ReportedObject) -> bool {
-    first.kind == second.kind && first.namespace == second.namespace && first.name == second.name
-}
-
 impl Summary {
     /// Whether a finding in the traffic layer can change it.
     pub(super) fn depends_on_traffic(&self) -> bool {
@@ -159,7 +155,7 @@ impl Summary {
             (SummarizedPart::Listener(name), BlockedHop::Listener { names, .. }) => names.contains(name),
             (SummarizedPart::Rule(index), BlockedHop::Backend { rule, .. }) => index == rule,
             (SummarizedPart::BackendOfRule(index), BlockedHop::Backend { rule, object }) => {
-                index == rule && is_same_object(object, &self.row.object)
+                index == rule && object.is_same_object(&self.row.object)
             }
             _ => false,
         }
@@ -168,7 +164,7 @@ impl Summary {
     /// The finding in `reports` that decides its state; `None` if its code and its part don't identify one.
     pub(super) fn deciding_finding<'r>(&self, reports: &'r [Report]) -> Option<&'r Finding> {
         self.owners.iter().find_map(|(owner, part)| {
-            let report = reports.iter().find(|report| is_same_object(&report.object, owner))?;
+            let report = reports.iter().find(|report| report.object.is_same_object(owner))?;
             let layer = report.layers.iter().find(|layer| Some(layer.name) == self.row.layer)?;
             let mut candidates = layer
                 .findings
@@ -185,10 +181,10 @@ impl Summary {
             return false;
         }
         match (part, &finding.path) {
-            (SummarizedPart::Rule(index), Some(path)) if is_same_object(&finding.object, owner) => {
+            (SummarizedPart::Rule(index), Some(path)) if finding.object.is_same_object(owner) => {
                 path.starts_with(&format!("spec.rules[{index}]"))
             }
-            (SummarizedPart::BackendOfRule(_), _) => is_same_object(&finding.object, &self.row.object),
+            (SummarizedPart::BackendOfRule(_), _) => finding.object.is_same_object(&self.row.object),
             _ => true,
         }
     }

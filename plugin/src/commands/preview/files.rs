@@ -5,7 +5,7 @@ use std::path::Path;
 
 use gateway_api::any_object::AnyObject;
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
-use gateway_findings::columns::{Authority, Columns};
+use gateway_findings::columns::{FindingTraits, RuleSource};
 use gateway_findings::report::{Finding, ReportedObject, Severity};
 use gateway_offline::revisions::{Revision, compare_with_flags};
 use gateway_plugin_input::exit::{Exit, Failure};
@@ -383,7 +383,7 @@ impl FindingIdentity {
     fn new(finding: &Finding, cluster: &TreeCluster) -> Self {
         let Finding { object, code, .. } = finding;
         let path = finding.path.as_deref().unwrap_or_default();
-        let is_of_gateway_api = Columns::of_code(code).authority == Authority::GatewayApi;
+        let is_of_gateway_api = FindingTraits::of_code(code).rule_source == RuleSource::GatewayApi;
         let manifest = cluster.document_of(object).map(Document::read_value);
         let detail = match manifest.as_ref().map(|manifest| Reference::around(manifest, path)) {
             Some(Some(reference)) => Detail::Reference(reference.key(&object.namespace), reference.port()),

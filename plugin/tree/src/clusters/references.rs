@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use gateway_resources::reference_finder::{Recognition, Reference};
+use gateway_resources::reference_finder::{Reference, ReferenceMatching};
 use serde_json::Value;
 
 use crate::document::Document;
@@ -18,7 +18,7 @@ pub fn kind_and_name(document: &Document) -> KindAndName {
 /// The objects that a Gateway, Route or policy, or the values of a release, refer to.
 pub fn references(value: &Value) -> BTreeSet<KindAndName> {
     let mut found = BTreeSet::new();
-    for reference in Reference::all_in(value, "", Recognition::ByField) {
+    for reference in Reference::all_in(value, "", ReferenceMatching::ByField) {
         // A class comes with its controller, and doesn't show which files belong together.
         if !reference.value.is_string() {
             found.insert((reference.kind.to_owned(), reference.name.to_owned()));

@@ -9,7 +9,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_documents::pointer::{items_at, string_at, strings_at};
 use gateway_evidence::live::KindAndKey;
 use gateway_findings::catalogue::{NAMESPACE_NOT_ALLOWED, PATCH_NOT_APPLIED, POLICY_UNFIT, SHADOWED};
-use gateway_findings::columns::Basis;
+use gateway_findings::columns::ProblemBasis;
 use gateway_reports::facts::sources::Unknowns;
 use serde_json::Value;
 
@@ -107,7 +107,7 @@ impl Doubts<'_> {
             if let Some(why) = why_referent_is_uncertain(referent) {
                 self.unknowns.add_doubt(&reference.from, &reference.path, &[], &why);
                 if is_parent(reference) {
-                    for basis in [Basis::Hostnames, Basis::AllowedRoutes] {
+                    for basis in [ProblemBasis::Hostnames, ProblemBasis::AllowedRoutes] {
                         self.unknowns.add_doubt(&reference.from, "", basis.entries(), &why);
                     }
                 }
@@ -170,7 +170,7 @@ impl Doubts<'_> {
         } else if document.has_uncertain_namespace() {
             let (kind, key) = id;
             let why = format!("the namespace of {kind} {} is assumed", key.name);
-            self.unknowns.add_doubt(id, "", Basis::Namespace.entries(), &why);
+            self.unknowns.add_doubt(id, "", ProblemBasis::Namespace.entries(), &why);
         }
     }
 
@@ -251,7 +251,7 @@ impl Doubts<'_> {
                 .find_map(|source| source.doubt_about_grant(key, is_in_files))
         };
         if let Some(why) = self.possible_grant(&key.namespace).or_else(of_unread) {
-            self.unknowns.add_doubt(from, path, Basis::Grant.entries(), &why);
+            self.unknowns.add_doubt(from, path, ProblemBasis::Grant.entries(), &why);
             // A policy has one code for all its faults, and this field shows that the grant is missing.
             self.unknowns
                 .add_doubt(from, &format!("{path}.namespace"), &[POLICY_UNFIT], &why);

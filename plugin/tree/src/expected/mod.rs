@@ -28,7 +28,7 @@ use gateway_findings::catalogue::{
     BACKEND_INVALID, BACKEND_NOT_IN_FILES, FILTER_NOT_RESOLVED, LISTENER_CONFLICT, NO_SUCH_BACKEND,
     NO_SUCH_CERTIFICATE, NO_SUCH_SECTION, RULE_NOT_USED,
 };
-use gateway_findings::columns::Basis;
+use gateway_findings::columns::ProblemBasis;
 use gateway_findings::report::{Finding, ReportedObject};
 use gateway_findings::words::list;
 use gateway_offline::cluster::stand_in_gateway::{self, GatewayReferrer, ListenerStyle};
@@ -430,7 +430,7 @@ impl Search<'_> {
                 let why = "the reference has a variable without a value";
                 self.expected
                     .unknowns
-                    .add_doubt(&reference.from, &reference.path, Basis::Grant.entries(), why);
+                    .add_doubt(&reference.from, &reference.path, ProblemBasis::Grant.entries(), why);
             }
         }
         let Some(Expectation { why, stand_in }) = expectation else {
@@ -775,7 +775,7 @@ impl Search<'_> {
         for reference in references {
             self.expected
                 .unknowns
-                .add_doubt(&reference.from, &reference.path, Basis::Grant.entries(), doubt);
+                .add_doubt(&reference.from, &reference.path, ProblemBasis::Grant.entries(), doubt);
             if self.has_unknown_name(reference) {
                 continue;
             }

@@ -4,7 +4,7 @@ use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::live::KindAndKey;
-use gateway_resources::reference_finder::{self, Recognition};
+use gateway_resources::reference_finder::{self, ReferenceMatching};
 use serde_json::Value;
 
 /// One reference.
@@ -32,7 +32,7 @@ pub(super) fn references_in(object: &AnyObject) -> Vec<Reference> {
     // A decoded object can always be encoded.
     let manifest = object.manifest().unwrap_or_default();
     let referrer = object.key();
-    for found in reference_finder::Reference::all_of(object.row(), &manifest, Recognition::ByField) {
+    for found in reference_finder::Reference::all_of(object.row(), &manifest, ReferenceMatching::ByField) {
         let Some(kind) = ObjectKind::named(found.kind) else {
             continue;
         };

@@ -8,7 +8,7 @@ use gateway_api::kubernetes::metadata::Timestamp;
 
 use super::lookup::ProblemLookup;
 use crate::catalogue::FindingType;
-use crate::columns::Columns;
+use crate::columns::FindingTraits;
 use crate::fix::Fix;
 use crate::report::{Fact, Finding, REFERS_TO, ReportedObject, Severity};
 
@@ -165,8 +165,8 @@ impl Problem {
     }
 
     /// The columns of its entry.
-    pub const fn columns(&self) -> Columns {
-        Columns::of(self.code)
+    pub const fn columns(&self) -> FindingTraits {
+        FindingTraits::of(self.code)
     }
 
     /// Whether its severity is `error`.

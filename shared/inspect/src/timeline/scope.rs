@@ -71,10 +71,6 @@ pub(super) fn identity(kind: &str, key: &ObjectKey) -> ReportedObject {
     }
 }
 
-fn is_same_object(a: &ReportedObject, b: &ReportedObject) -> bool {
-    a.kind == b.kind && a.namespace == b.namespace && a.name == b.name
-}
-
 impl TimelineScope {
     /// Every Gateway and Route.
     pub fn everything(context: &ExplainContext<'_>) -> Self {
@@ -316,7 +312,7 @@ impl TimelineScope {
 
     /// Whether a finding on the traffic of `route` is about its traffic.
     pub(super) fn has_finding(&self, context: &ExplainContext<'_>, route: &RouteId, found: &RuleFinding) -> bool {
-        let is_own_backend = |backend: &ReportedObject| self.backends.iter().any(|own| is_same_object(own, backend));
+        let is_own_backend = |backend: &ReportedObject| self.backends.iter().any(|own| own.is_same_object(backend));
         self.has_route(context, &found.ir_key, route)
             && !self.hidden.contains(&identity(route.kind.kind(), &route.key))
             && (self.backends.is_empty() || found.backend.as_ref().is_none_or(is_own_backend))
@@ -421,7 +417,7 @@ impl TimelineScope {
             let is_own = self
                 .object
                 .as_ref()
-                .is_some_and(|object| is_same_object(object, &event.object));
+                .is_some_and(|object| object.is_same_object(&event.object));
             let concerned = self.concerned_by(context, event);
             if is_own || concerned.iter().any(|owner| !self.hidden.contains(owner)) {
                 events.push(event);

@@ -7,7 +7,7 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_reports::direct::reading::ObjectId;
 use gateway_reports::facts::list_items;
-use gateway_resources::reference_finder::{Recognition, Reference};
+use gateway_resources::reference_finder::{Reference, ReferenceMatching};
 use gateway_resources::{Resources, decode};
 use serde_json::{Value, json};
 
@@ -52,7 +52,7 @@ fn placeholder_specs<'v>(
     for (kind, object) in referrers {
         let own_key = key_of(object);
         let other = others.get(&own_key).copied();
-        for reference in Reference::all_of(*kind, object, Recognition::ByField) {
+        for reference in Reference::all_of(*kind, object, ReferenceMatching::ByField) {
             let Some(named_kind) = ObjectKind::named(reference.kind) else {
                 continue;
             };

@@ -10,7 +10,7 @@ use gateway_findings::fix::{self, Fix};
 use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::report::{Fact, Finding, LayerName, ReportedObject, Severity, Verdict};
 use gateway_resources::decode::ManifestFinding as Remark;
-use gateway_resources::reference_finder::{Recognition, Reference};
+use gateway_resources::reference_finder::{Reference, ReferenceMatching};
 use gateway_resources::schema::Suggestion;
 
 use super::ExplainContext;
@@ -216,7 +216,7 @@ pub(crate) fn direct_references(context: &ExplainContext<'_>, kind: &str, key: &
         return Vec::new();
     };
     let manifest = object.manifest().unwrap_or_default();
-    let references = Reference::all_of(object.row(), &manifest, Recognition::ByField).into_iter();
+    let references = Reference::all_of(object.row(), &manifest, ReferenceMatching::ByField).into_iter();
     references
         .map(|reference| (reference.kind.to_owned(), reference.key(&key.namespace)))
         .collect()

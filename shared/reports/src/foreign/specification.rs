@@ -1,7 +1,7 @@
 //! Keeps the part of a layer that Gateway API defines for every controller.
 
 use gateway_findings::catalogue::{self};
-use gateway_findings::columns::Authority;
+use gateway_findings::columns::RuleSource;
 use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::report::{LayerCode, LayerName, ReportedObject, Severity, Verdict};
 
@@ -47,7 +47,7 @@ pub(super) fn left_to_owner(name: LayerName, why: &str) -> LayerResult {
 /// Makes the errors of `layer` warnings, except those on its file. It keeps its verdict, which then fails no command.
 pub(super) fn demote(layer: &mut LayerResult) {
     for problem in &mut layer.problems {
-        if problem.is_error() && problem.columns().authority != Authority::File {
+        if problem.is_error() && problem.columns().rule_source != RuleSource::File {
             problem.severity = Severity::Warning;
         }
     }
@@ -57,7 +57,7 @@ pub(super) fn demote(layer: &mut LayerResult) {
 }
 
 fn is_specified(context: &ExplainContext<'_>, problem: &Problem) -> bool {
-    if problem.columns().authority == Authority::File {
+    if problem.columns().rule_source == RuleSource::File {
         return true;
     }
     // The copy lacks some items of these lists, so an index may be that of another item.
@@ -67,7 +67,7 @@ fn is_specified(context: &ExplainContext<'_>, problem: &Problem) -> bool {
     {
         return false;
     }
-    problem.columns().authority == Authority::GatewayApi
+    problem.columns().rule_source == RuleSource::GatewayApi
 }
 
 /// Whether the adopted translation has another value at `path` of `object` than its author wrote.

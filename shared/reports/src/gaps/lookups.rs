@@ -4,10 +4,10 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawKind;
 use gateway_findings::catalogue::{ATTACHED_TO_NOTHING, BACKEND_INVALID, NO_READY_ENDPOINTS, POLICY_UNFIT};
-use gateway_findings::columns::{Basis, Effect};
+use gateway_findings::columns::{ProblemBasis, RequestEffect};
 use gateway_findings::problem::{Problem, ProblemLookup};
 use gateway_findings::report::ReportedObject;
-use gateway_resources::reference_finder::{Recognition, Reference};
+use gateway_resources::reference_finder::{Reference, ReferenceMatching};
 use gateway_translate::decision::RouteKind;
 
 use super::settings::{FieldValue, depends_on_configuration, depends_on_envoy_proxy, field_of_object, field_values};
@@ -26,7 +26,7 @@ pub(super) fn of(
     let mut lookups = vec![ProblemLookup::OwnField];
     let needs_envoy_proxy = depends_on_envoy_proxy(context, problem);
     for gateway in gateways {
-        if needs_envoy_proxy || columns.rests_on(Basis::Listeners) {
+        if needs_envoy_proxy || columns.rests_on(ProblemBasis::Listeners) {
             lookups.push(ProblemLookup::Referent(ObjectKind::Gateway, gateway.clone()));
         }
         if needs_envoy_proxy {
@@ -43,7 +43,7 @@ pub(super) fn of(
     }
 
     let mut fields = field_values(context, problem);
-    if columns.rests_on(Basis::AllowedRoutes) {
+    if columns.rests_on(ProblemBasis::AllowedRoutes) {
         lookups.extend(ObjectKind::named(&subject.kind).map(|kind| ProblemLookup::Object(kind, subject.object_key())));
         if let Some(namespace) = &problem.refers_to
             && fields
@@ -53,7 +53,7 @@ pub(super) fn of(
             lookups.push(ProblemLookup::Referent(ObjectKind::Namespace, namespace.key.clone()));
         }
     }
-    if columns.rests_on(Basis::AllRoutes) {
+    if columns.rests_on(ProblemBasis::AllRoutes) {
         lookups.push(ProblemLookup::AllRoutes);
     }
     if problem.path.is_none() {
@@ -70,11 +70,11 @@ pub(super) fn of(
     }
 
     // A reference that doesn't resolve breaks its rule, so it can't cause such a problem.
-    if columns.means(Effect::RuleStillServes) {
+    if columns.means(RequestEffect::RuleStillServes) {
         return lookups;
     }
     for FieldValue { namespace, path, value } in &fields {
-        for reference in Reference::all_in(value, path, Recognition::ByField) {
+        for reference in Reference::all_in(value, path, ReferenceMatching::ByField) {
             add_reference(context, problem, &reference, namespace, &mut lookups);
         }
     }
@@ -131,7 +131,7 @@ fn add_reference(
     }
 
     let key = reference.key(namespace);
-    let lacks_grant = problem.lacks_grant || problem.columns().rests_on(Basis::Grant);
+    let lacks_grant = problem.lacks_grant || problem.columns().rests_on(ProblemBasis::Grant);
     if !lacks_grant {
         lookups.push(ProblemLookup::Referent(kind, key.clone()));
     }
@@ -157,7 +157,7 @@ fn add_reference(
             key.namespace.to_string(),
         ));
     }
-    if is_used && !is_parent && problem.columns().rests_on(Basis::Secret) {
+    if is_used && !is_parent && problem.columns().rests_on(ProblemBasis::Secret) {
         add_data_behind(context, problem, kind, key, lookups);
     }
 }

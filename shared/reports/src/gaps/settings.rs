@@ -4,11 +4,11 @@ use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue::{self};
-use gateway_findings::columns::Basis;
+use gateway_findings::columns::ProblemBasis;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::Severity;
 use gateway_resources::Resources;
-use gateway_resources::reference_finder::{Recognition, Reference};
+use gateway_resources::reference_finder::{Reference, ReferenceMatching};
 use gateway_translate::secrets::SDS_SECRET_TYPE;
 use serde_json::Value;
 
@@ -25,7 +25,9 @@ pub(super) fn depends_on_configuration(context: &ExplainContext<'_>, problem: &P
     (config.rate_limit_service.is_none()
         && is_invalid_field(problem, ObjectKind::BackendTrafficPolicy, "spec.rateLimit.global"))
         || (!config.backend_enabled && needs_backend_api(context, problem))
-        || (!config.sds_secret_ref_enabled && problem.columns().rests_on(Basis::Secret) && has_sds_secret(context))
+        || (!config.sds_secret_ref_enabled
+            && problem.columns().rests_on(ProblemBasis::Secret)
+            && has_sds_secret(context))
 }
 
 /// Whether `problem` says that a policy of `kind` is invalid at a path that begins with `field`.
@@ -81,7 +83,7 @@ fn is_about_envoy_proxy(problem: &Problem) -> bool {
             || is_below(problem, ObjectKind::Gateway, "spec.gatewayClassName");
     }
     let is_on_whole_gateway = is_below(problem, ObjectKind::Gateway, "") && problem.path.is_none();
-    is_on_whole_gateway && problem.columns().rests_on(Basis::EnvoyProxy)
+    is_on_whole_gateway && problem.columns().rests_on(ProblemBasis::EnvoyProxy)
 }
 
 /// Whether `problem` is about a Backend, or about a field that refers to one.
@@ -108,7 +110,7 @@ fn has_sds_secret(context: &ExplainContext<'_>) -> bool {
 fn references(context: &ExplainContext<'_>, problem: &Problem, kind: ObjectKind) -> Vec<ObjectKey> {
     let mut keys = Vec::new();
     for FieldValue { namespace, path, value } in field_values(context, problem) {
-        let references = Reference::all_in(&value, &path, Recognition::ByField).into_iter();
+        let references = Reference::all_in(&value, &path, ReferenceMatching::ByField).into_iter();
         keys.extend(
             references
                 .filter(|found| found.kind == kind.names().kind)

@@ -3,7 +3,7 @@
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue::{ATTACHED_TO_NOTHING, NO_ROUTES};
-use gateway_findings::columns::{Authority, Basis};
+use gateway_findings::columns::{ProblemBasis, RuleSource};
 use gateway_findings::problem::{Problem, ProblemLookup};
 
 use crate::facts::ExplainContext;
@@ -87,7 +87,7 @@ pub(super) fn of_files(unknowns: &Unknowns, problem: &Problem, lookup: &ProblemL
 fn at_own_field(unknowns: &Unknowns, problem: &Problem) -> Option<Gap> {
     let Problem { object, .. } = problem;
     let columns = problem.columns();
-    let holds_for_any_value = columns.authority == Authority::File || columns.rests_on(Basis::Grant);
+    let holds_for_any_value = columns.rule_source == RuleSource::File || columns.rests_on(ProblemBasis::Grant);
     let mut fields = unknowns
         .fields
         .get(&(object.kind.clone(), object.object_key()))
@@ -105,7 +105,7 @@ fn at_own_field(unknowns: &Unknowns, problem: &Problem) -> Option<Gap> {
         field.is_empty() || depends_on_field(problem, field)
     });
     // A chart copies the parents and hostnames from its values, and may make other rules of them.
-    if doubt.is_none() && problem.is_error() && !columns.rests_on(Basis::Parents) {
+    if doubt.is_none() && problem.is_error() && !columns.rests_on(ProblemBasis::Parents) {
         return Some(GapResponse::Warn.because(&approximate?.reason));
     }
     doubt
@@ -131,7 +131,7 @@ fn depends_on_field(problem: &Problem, field: &str) -> bool {
 
 /// Whether `problem` is about something that the plugin chose for `route`.
 fn is_about_assumption(problem: &Problem, route: &ApproximateRoute) -> bool {
-    let path = if problem.columns().rests_on(Basis::Hostnames) {
+    let path = if problem.columns().rests_on(ProblemBasis::Hostnames) {
         "spec.hostnames"
     } else {
         problem.path.as_deref().unwrap_or_default()

@@ -4,6 +4,7 @@ from collections.abc import Callable
 
 from .endpoints import endpoint_churn
 from .gateways import many_gateways
+from .in_use import in_use
 from .proxy import first_requests, requests, scrape, startup
 from .routes import deletion, foreign_routes, one_policy, restart
 from .setup import Figures, Setup
@@ -16,6 +17,7 @@ SCENARIOS: dict[str, Callable[[Setup], Figures]] = {
     "restart": restart,
     "first_requests": first_requests,
     "startup": startup,
+    "in_use": in_use,
     "deletion": deletion,
     "endpoints": endpoint_churn,
     "gateways": many_gateways,

@@ -2,8 +2,6 @@
 
 import contextlib
 import os
-import re
-import shutil
 import signal
 import statistics
 import subprocess
@@ -11,6 +9,7 @@ import sys
 import time
 from dataclasses import dataclass
 
+from traffic import wrk
 from traffic.connection import Connection, NoResponse
 
 from ..fleet import Proxy
@@ -24,23 +23,15 @@ TIMEOUT_SECONDS = 120
 
 def requests(setup: Setup) -> Figures:
     """wrk sends requests to one route on 16 connections, for ten seconds."""
-    if not shutil.which("wrk"):
-        sys.exit("error: the scenario `requests` needs wrk: run `hack/get-debian.sh wrk`")
     envoys = setup.fleet.envoys()
     before = cpu(envoys)
-    command = ["wrk", "-t1", "-c16", "-d10s", "-H", "Host: r0.example.com", f"http://{setup.fleet.address}/"]
-    output = subprocess.check_output(command, text=True)
-    used = cpu(envoys) - before
-
-    def total(pattern: str) -> int:
-        return sum(int(number) for number in re.findall(pattern, output))
-
-    count = total(r"(\d+) requests in")
+    summary = wrk.summary(subprocess.check_output(wrk.command(setup.fleet.address, 10), text=True))
+    used, count = cpu(envoys) - before, summary.requests
     return {
-        "per_s": total(r"Requests/sec: +(\d+)"),
+        "per_s": summary.per_s,
         "envoy_cpu_us_per_request": round(used / count * 1e6, 1) if envoys and count else None,
         "envoy_rss_mib": round(setup.fleet.per_proxy(rss(envoys)), 1) if envoys else None,
-        "client_not_200": total(r"(?:responses:|connect|read|write|timeout) (\d+)"),
+        "client_not_200": summary.failures,
     }
 
 

@@ -4,6 +4,7 @@ import sys
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import Path
 
 from ..api_server import ApiServer, collection
 from ..fleet import Fleet
@@ -24,6 +25,8 @@ class Setup:
     # The proxies of the Gateway, and the number of its routes.
     fleet: Fleet
     routes: int
+    traffic_seconds: int
+    plugin: Path | None
 
     def cost(self, action: Callable[[], Figures | None]) -> Figures:
         """The action's figures, the control plane's CPU time until it is idle again, and its memory then."""

@@ -36,10 +36,6 @@ fn route_id(subject: &ReportedObject) -> Option<RouteId> {
     })
 }
 
-fn is_same_object(left: &ReportedObject, right: &ReportedObject) -> bool {
-    left.kind == right.kind && left.namespace == right.namespace && left.name == right.name
-}
-
 /// Whether `subject` is a Gateway or a ListenerSet.
 fn has_listeners(subject: &ReportedObject) -> bool {
     matches!(subject.kind.as_str(), "Gateway" | "ListenerSet")
@@ -83,7 +79,7 @@ fn listener_traffic<'f>(
         });
     } else if has_listeners(subject) {
         // Merged Gateways share their proxies.
-        relevant.retain(|traffic| traffic.parents.iter().any(|parent| is_same_object(parent, subject)));
+        relevant.retain(|traffic| traffic.parents.iter().any(|parent| parent.is_same_object(subject)));
     }
     relevant
 }
@@ -134,7 +130,7 @@ pub(super) fn problems(
     } else {
         // A policy or a backend gets the problems that blame it.
         problems.extend(problems_that_blame(context, subject, provenance));
-        problems.extend(listener_problems.filter(|problem| is_same_object(&problem.object, subject)));
+        problems.extend(listener_problems.filter(|problem| problem.object.is_same_object(subject)));
         // Many Routes may fail for one reason.
         problems.sort_by(|a, b| (a.code.number, &a.path, a.severity).cmp(&(b.code.number, &b.path, b.severity)));
         problems.dedup_by(|a, b| a.code == b.code && a.path == b.path);
@@ -231,8 +227,8 @@ fn problems_that_blame(
         ..
     } in rule_problems(context).values().flatten()
     {
-        let is_its_backend = backend.as_ref().is_some_and(|backend| is_same_object(backend, subject));
-        if provenance.contains_key(ir_key) && (is_its_backend || is_same_object(&problem.object, subject)) {
+        let is_its_backend = backend.as_ref().is_some_and(|backend| backend.is_same_object(subject));
+        if provenance.contains_key(ir_key) && (is_its_backend || problem.object.is_same_object(subject)) {
             problems.push(problem.clone());
         }
     }
