@@ -104,6 +104,19 @@ verdicts: ## Compare the traffic verdict with what real clients get, for generat
 	@SEEDS=$(or $(SEEDS),500) TREND_SEEDS=$(or $(TREND_SEEDS),$(SEEDS),40) FIRST_SEED=$(FIRST_SEED) \
 	hack/nextest.sh --test verdicts --filterset 'test(/^$(if $(CASE),cases::.*$(CASE),(generated|trends)::)/)'
 
+PAGING_RUNS := $(addprefix paging-at-,$(or $(RATES),150 1000))
+.PHONY: paging paging-day $(PAGING_RUNS)
+paging: .venv/feature-pairs $(if $(BINARIES),,build) ## Check alerts, status, gates and counts for 300 Routes with Envoy and Prometheus, in half an hour ([RATES="150 1000"] [PAGING="--seed 2"] [BINARIES=DIR])
+	@$(MAKE) --no-print-directory --jobs --keep-going $(PAGING_RUNS)
+
+$(PAGING_RUNS): paging-at-%:
+	@envoy=$$(hack/tools.py get envoy) && prometheus=$$(hack/tools.py get prometheus) && \
+	PYTHONPATH=tests/feature-pairs hack/isolate.sh $(PYTHON) tests/paging/run_paging.py --rate $* --evidence $(TARGET)/paging \
+	  --binaries "$(or $(BINARIES),$(TARGET)/release)" --envoy "$$envoy" --prometheus "$$prometheus" $(PAGING)
+
+paging-day: ## Simulate a day of traffic on 1,000 Routes, and count false and missed alarms ([PAGING_DAY="--seed 2 --hours 24 --access-log FILE"])
+	cargo run --release --locked --bin gateway-paging-day --features gateway-agent/jemalloc -- $(PAGING_DAY)
+
 .PHONY: flux-trees
 flux-trees: ## Compare the reading of generated Flux trees and variables with the Flux CLI ([SEEDS=200])
 	@FLUX_SEEDS=$(or $(SEEDS),200) hack/nextest.sh --test integration trees::flux::real_tool::generated
@@ -208,7 +221,7 @@ conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…
 UNLINTED := .ci/run tests/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh \
 	image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
 SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* hack/* hack/*/* tests/cluster-tools/* tests/cluster-tools/*/*))
-LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/limits tests/migration tests/edits tests/feature-pairs tests/ingress-nginx tests/golden tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
+LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/cluster-tools/bench-together tests/limits tests/migration tests/paging tests/edits tests/feature-pairs tests/ingress-nginx tests/golden tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
 LINT_SHELL := $(wildcard tests/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
 
 .venv/linters: hack/lint-requirements.txt

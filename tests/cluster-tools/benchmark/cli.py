@@ -64,7 +64,15 @@ def add_missing_routes(arguments: Arguments, fleet: Fleet) -> Result:
 def run_scenarios(arguments: Arguments, fleet: Fleet, results: list[Result]) -> None:
     """Adds the figures of each scenario to the last result."""
     with api_server.connect() as api:
-        setup = Setup(api, arguments.gateway_class, arguments.process, fleet, arguments.sizes[-1], arguments.traffic_seconds, arguments.plugin)
+        setup = Setup(
+            api,
+            arguments.gateway_class,
+            arguments.process,
+            fleet,
+            arguments.sizes[-1],
+            arguments.traffic_seconds,
+            arguments.plugin,
+        )
         for name in arguments.scenarios:
             print(f"scenario {name}", file=sys.stderr)
             results[-1][name] = SCENARIOS[name](setup)

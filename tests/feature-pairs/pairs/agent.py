@@ -110,12 +110,17 @@ class Agent:
         profile: Profile,
         flags: list[str],
         runtime_flags: Mapping[str, bool] | None = None,
+        metrics_address: str = "127.0.0.1:0",
     ) -> None:
         configuration = _configuration(folder, profile, runtime_flags or {})
         (folder / "envoy-gateway.yaml").write_text(json.dumps(configuration, indent=2))
         self._folder = folder
         self._flags = [f"--config={folder}/envoy-gateway.yaml", f"--state-dir={folder}/state", *flags]
-        self._flags += [f"--envoy-binary={envoy}", "--admin-address=127.0.0.1:0", "--metrics-address=127.0.0.1:0"]
+        self._flags += [
+            f"--envoy-binary={envoy}",
+            "--admin-address=127.0.0.1:0",
+            f"--metrics-address={metrics_address}",
+        ]
         self._process: asyncio.subprocess.Process | None = None
         self._stream: Stream | None = None
 

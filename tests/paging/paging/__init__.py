@@ -1,0 +1,1 @@
+"""An installation with ordinary traffic, outages and gated changes."""
