@@ -199,6 +199,11 @@ fn tests() -> Vec<Test> {
         .external_only(),
         cluster_test!("all_requests", replicas::requests::failures_at_any_proxy_are_shown).long(),
         cluster_test!(
+            "kept_history",
+            replicas::history::history_outlasts_agent_pods_and_has_the_outage_of_all_proxies
+        )
+        .long(),
+        cluster_test!(
             "replica_hangs",
             replicas::failover::plugin_queries_the_other_replica_when_one_hangs_or_dies
         )

@@ -107,6 +107,24 @@ async fn killing_and_restarting_the_agent_loses_no_request() {
     );
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn broken_checkpoint_of_the_history_is_reported_and_replaced() {
+    let gateway = GATEWAY.replace("port: 8080", &format!("port: {}", ports::HTTP));
+    let mut host = StandaloneAgent::start(AGENT, &envoy::binary(), &[&gateway]);
+    host.kill_agent();
+    let folder = host.state().join("history");
+    std::fs::create_dir_all(&folder).unwrap();
+    std::fs::write(folder.join("checkpoint"), "broken").unwrap();
+    host.start_agent();
+    wait::until("a new checkpoint", async || {
+        let saved = std::fs::read_to_string(folder.join("checkpoint"))?;
+        anyhow::ensure!(saved.contains("edge"), "{saved}");
+        Ok(())
+    })
+    .await;
+    assert!(host.log().contains("can't read the saved history"), "{}", host.log());
+}
+
 /// Requests are answered all the time, so nothing is broken: until its proxies are back, the agent doesn't know.
 #[tokio::test]
 async fn restarted_agent_never_reports_a_serving_route_as_broken() {

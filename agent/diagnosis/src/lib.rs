@@ -6,6 +6,7 @@ pub mod authentication;
 pub mod dashboard;
 pub mod events;
 pub mod evidence;
+pub mod keeping;
 pub mod paging;
 pub mod query_service;
 pub mod unprotected;

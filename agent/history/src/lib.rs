@@ -2,4 +2,5 @@
 
 pub mod changes;
 pub mod journal;
+pub mod keeper;
 pub mod request_log;

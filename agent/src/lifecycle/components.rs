@@ -19,6 +19,9 @@ use gateway_agent_diagnosis::evidence::peers::Peers;
 use gateway_agent_diagnosis::evidence::pods::ProxyPods;
 use gateway_agent_diagnosis::evidence::rate_limits::RateLimitStatus;
 use gateway_agent_diagnosis::evidence::write_time::WriteTimeSource;
+use gateway_agent_diagnosis::keeping::checkpoint::Checkpoint;
+use gateway_agent_diagnosis::keeping::hand_over::HandOver;
+use gateway_agent_diagnosis::keeping::ready_proxies;
 use gateway_agent_diagnosis::paging::Pager;
 use gateway_agent_diagnosis::query_service::explain_service::ExplainService;
 use gateway_agent_diagnosis::query_service::freshness::FreshnessCheck;
@@ -27,9 +30,10 @@ use gateway_agent_diagnosis::query_service::preview::Previewer;
 use gateway_agent_diagnosis::unprotected::UnprotectedRoutes;
 use gateway_agent_diagnosis::{attribution, query_service};
 use gateway_agent_history::journal::Journal;
-use gateway_agent_history::request_log::rates;
+use gateway_agent_history::keeper::HistoryKeeper;
 use gateway_agent_history::request_log::store::RequestLog;
 use gateway_agent_infra::host::Host;
+use gateway_agent_infra::kube::watch_ready_pods;
 use gateway_agent_infra::remote;
 use gateway_agent_infra::remote::status::{RemoteResults, RemoteStatus};
 use gateway_agent_infra::topology_webhook::TopologyWebhook;
@@ -55,6 +59,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 
+use super::history::HistoryHeir;
 use super::host::count_envoys;
 use super::listeners::{Listeners, local_address_of};
 use super::older_proxies;
@@ -79,6 +84,7 @@ pub(super) struct Components<'s> {
     pub(super) ledger: Ledger,
     pub(super) tasks: Tasks,
     pub(super) stop: CancellationToken,
+    pub(super) heir: HistoryHeir,
     settings: &'s Settings,
     config: Arc<Config>,
     client: Option<Client>,
@@ -108,16 +114,12 @@ impl<'s> Components<'s> {
             health,
         } = listeners;
         let config = translation_config(settings, host, addresses.xds, modules.local_addr()?);
-        let (this, mut outputs) = Self::new(settings, config).await?;
+        let (mut this, mut outputs) = Self::new(settings, config).await?;
         // If the start fails, the tasks that already run must end: after a reload, the process continues.
         let stop_on_failure = this.stop.clone().drop_guard();
 
         this.serve_xds(xds, &outputs.xds_metrics)?;
         let peers = this.peers();
-        if let Some(log) = &this.request_log {
-            let sampling = rates::task::run(log.rates.clone(), peers.clone());
-            this.tasks.spawn_endless("request log sampling", sampling);
-        }
         let rate_limits = this.serve_rate_limits(rate_limit, guard_program, peers.clone(), &mut outputs)?;
         this.serve_admin(admin, metrics, health, log_level);
         if let Some(host) = host {
@@ -133,7 +135,8 @@ impl<'s> Components<'s> {
         let evidence = this
             .evidence_sources(cluster.as_ref(), host, remote_status, peers.clone())
             .with_rate_limits(rate_limits)
-            .with_request_log(this.request_log.clone());
+            .with_history(this.history_keeper());
+        this.heir = this.start_history(&evidence, host, peers.clone());
         this.start_paging(&evidence, cluster.as_ref());
         this.serve_api(api, evidence, cluster.as_ref(), &outputs)?;
         this.serve_topology_webhook();
@@ -191,6 +194,7 @@ impl<'s> Components<'s> {
             tasks,
             stop,
             settings,
+            heir: HistoryHeir::Nothing,
             config: Arc::new(config),
             client,
             metrics,
@@ -412,6 +416,46 @@ impl<'s> Components<'s> {
         let shared_namespace = (!self.config.gateway_namespace_mode).then(|| self.config.controller_namespace.clone());
         let pods = ProxyPods::new(cluster.client.clone(), cluster.live.clone(), shared_namespace);
         evidence.in_cluster(settings.pod.clone(), pods, peers)
+    }
+
+    fn history_keeper(&self) -> Option<HistoryKeeper> {
+        let pod = self.settings.cluster.as_ref().map(|cluster| cluster.pod.clone());
+        let log = self.request_log.clone()?;
+        Some(HistoryKeeper::new(
+            pod.unwrap_or_default(),
+            log,
+            self.latest.clone(),
+            self.journal.changes.clone(),
+        ))
+    }
+
+    /// Starts noting the ready proxies in the history, and what keeps the history beyond this agent.
+    fn start_history(&self, evidence: &EvidenceSources, host: Option<&Host>, peers: Option<Peers>) -> HistoryHeir {
+        let Self { settings, tasks, .. } = self;
+        let Some(keeper) = evidence.keeper.clone() else {
+            return HistoryHeir::Nothing;
+        };
+        if let (Some(host), Some(host_settings)) = (host, &settings.host) {
+            let following = ready_proxies::follow_host(keeper.clone(), host.status());
+            tasks.spawn(self.stop.clone().run_until_cancelled_owned(following));
+            let checkpoint = Checkpoint::restore(keeper, &host_settings.state_dir);
+            tasks.spawn_endless("history checkpoint", checkpoint.clone().run());
+            return HistoryHeir::File(checkpoint, Box::new(evidence.clone()));
+        }
+        if let (Some(client), Some(cluster)) = (&self.client, &settings.cluster) {
+            let pods = watch_ready_pods(client, &cluster.infra());
+            let following = ready_proxies::follow_pods(keeper.clone(), self.latest.clone(), pods);
+            tasks.spawn_endless("ready proxy tracker", following);
+        }
+        let Some(peers) = peers else {
+            return HistoryHeir::Nothing;
+        };
+        let hand_over = HandOver { keeper, peers };
+        tasks.spawn_endless(
+            "replica roster",
+            hand_over.clone().keep_introducing(self.ledger.clone()),
+        );
+        HistoryHeir::Replica(hand_over)
     }
 
     /// Starts judging the traffic of Routes, if proxies report it.

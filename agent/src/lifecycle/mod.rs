@@ -1,6 +1,7 @@
 //! A running agent: its start, a restart with new settings, and its end.
 
 mod components;
+mod history;
 mod host;
 mod listeners;
 mod older_proxies;
@@ -13,6 +14,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{error, info, warn};
 
 use self::components::Components;
+use self::history::HistoryHeir;
 pub use self::listeners::BoundAddresses;
 use self::listeners::Listeners;
 use crate::program::logging::LogLevel;
@@ -37,6 +39,7 @@ pub struct Agent {
     settings: Settings,
     log_level: LogLevel,
     host: Option<Host>,
+    heir: HistoryHeir,
     tasks: Tasks,
     stop: CancellationToken,
     _stop_at_drop: DropGuard,
@@ -63,6 +66,7 @@ impl Agent {
             ledger,
             tasks,
             stop,
+            heir,
             ..
         } = Components::start(&settings, listeners, host.as_ref(), &guard_program, &log_level).await?;
         Ok(Self {
@@ -73,6 +77,7 @@ impl Agent {
             settings,
             log_level,
             host,
+            heir,
             tasks,
             _stop_at_drop: stop.clone().drop_guard(),
             stop,
@@ -136,43 +141,61 @@ impl Agent {
         );
         let before = self.settings.clone();
         let log_level = self.log_level.clone();
+        let previous = self.heir.clone();
         self.detach().await;
-        match Self::start(newer, guard_program.clone(), log_level.clone()).await {
-            Ok(agent) => Ok(agent),
+        let history = previous.unsaved_history().await;
+        let agent = match Self::start(newer, guard_program.clone(), log_level.clone()).await {
+            Ok(agent) => agent,
             Err(error) => {
                 error!("{}; keeping the previous configuration", error_text(&*error));
-                Self::start(before, guard_program, log_level).await
+                Self::start(before, guard_program, log_level).await?
             }
-        }
+        };
+        agent.heir.inherit(history);
+        Ok(agent)
     }
 
     /// Stops serving, and leaves its Envoys running for the next agent.
     pub async fn detach(self) {
-        let Self { host, tasks, stop, .. } = self;
+        let Self {
+            host,
+            heir,
+            tasks,
+            stop,
+            ..
+        } = self;
         if let Some(host) = host {
             host.detach().await;
         }
-        stop_tasks(&tasks, &stop).await;
+        stop_tasks(&tasks, &stop, &heir).await;
     }
 
     /// Drains and stops every Envoy, then stops serving.
     pub async fn shut_down(self) {
-        let Self { host, tasks, stop, .. } = self;
+        let Self {
+            host,
+            heir,
+            tasks,
+            stop,
+            ..
+        } = self;
         if let Some(host) = host {
             // The xDS server keeps running meanwhile: losing it would only make a draining Envoy log about it.
             host.shut_down().await;
         }
-        stop_tasks(&tasks, &stop).await;
+        heir.prepare_shutdown().await;
+        stop_tasks(&tasks, &stop, &heir).await;
     }
 }
 
-async fn stop_tasks(tasks: &Tasks, stop: &CancellationToken) {
+async fn stop_tasks(tasks: &Tasks, stop: &CancellationToken, heir: &HistoryHeir) {
     stop.cancel();
     tasks.close();
-    if tokio::time::timeout(Duration::from_secs(5), tasks.wait())
-        .await
-        .is_err()
-    {
+    let (closed, ()) = tokio::join!(
+        tokio::time::timeout(Duration::from_secs(5), tasks.wait()),
+        heir.pass_on()
+    );
+    if closed.is_err() {
         warn!("some connections did not close within 5 s; stopping anyway");
     }
 }

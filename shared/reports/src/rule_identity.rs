@@ -5,10 +5,11 @@ use std::hash::BuildHasher as _;
 use gateway_resources::Resources;
 use gateway_translate::decision::RouteFragment;
 use rustc_hash::FxBuildHasher;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// Hashes of the parts of a rule. A part that it doesn't have is 0.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RuleIdentity {
     name: u64,
     matches: u64,

@@ -4,6 +4,7 @@ pub(crate) mod delivery;
 pub(crate) mod each;
 pub(crate) mod externals;
 pub(crate) mod failover;
+pub(crate) mod history;
 pub(crate) mod requests;
 pub(crate) mod service;
 

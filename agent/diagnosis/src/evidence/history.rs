@@ -1,11 +1,12 @@
 //! Gathers the recent requests and the history from all agent replicas. Each worker thread of a proxy may report to
 //! another replica.
 
-use std::collections::BTreeSet;
 use std::time::{Duration, Instant, SystemTime};
 
+use anyhow::Context as _;
+use gateway_agent_history::keeper::HistoryKeeper;
 use gateway_agent_history::request_log::replica_history::ReplicaHistory;
-use gateway_agent_history::request_log::store::RequestLog;
+use gateway_agent_history::request_log::store::{RequestLog, log_gap};
 use gateway_evidence::history::TrafficHistory;
 use gateway_evidence::live::LiveEvidence;
 use gateway_evidence::requests::{RecentRequests, RequestScope};
@@ -13,15 +14,23 @@ use gateway_evidence::requests::{RecentRequests, RequestScope};
 use super::EvidenceSources;
 use super::peers::{PeerResponses, TrafficQuery};
 
+/// For how long after a replica has left a query waits for its hand-over, and how often it checks.
+const HAND_OVER_TIME: Duration = Duration::from_secs(4);
+const HAND_OVER_POLL: Duration = Duration::from_millis(300);
+
 impl EvidenceSources {
     /// The evidence that needs no Envoy: the time, and the recent requests and the history of `scope`.
     pub(crate) async fn traffic_only(&self, scope: &RequestScope) -> LiveEvidence {
         let mut live = LiveEvidence::default();
-        if let Some(log) = &self.request_log {
-            let scope = log.with_fleets_of_deleted_routes(scope);
+        if let Some(keeper) = &self.keeper {
+            let scope = keeper.log.with_fleets_of_deleted_routes(scope);
             let query = TrafficQuery::new(scope.clone()).with_history();
-            let (requests, peers) = self.requests_and_peers(log, &query).await;
-            let (history, gaps) = merge_history(self.own_history(log, &scope), peers);
+            let (mut requests, mut peers) = self.requests_and_peers(&keeper.log, &query).await;
+            if !scope.fleets.is_empty() && self.expects_hand_over(keeper, &peers) {
+                self.await_hand_over(keeper).await;
+                (requests, peers) = self.requests_and_peers(&keeper.log, &query).await;
+            }
+            let (history, gaps) = merge_history(self.own_history(keeper, &scope), peers);
             live.requests = Some(requests);
             live.history = Some(history);
             live.request_gaps = gaps;
@@ -30,22 +39,28 @@ impl EvidenceSources {
         live
     }
 
-    /// The history of `scope`, and a sentence for each replica whose part is missing. It is `None` if proxies don't
-    /// report their requests.
-    pub async fn history(&self, scope: &RequestScope) -> (Option<TrafficHistory>, Vec<String>) {
-        let Some(log) = &self.request_log else {
-            return (None, Vec::new());
-        };
-        let scope = log.with_fleets_of_deleted_routes(scope);
-        let query = TrafficQuery::new(scope.clone()).only_history();
-        let ((), peers) = tokio::join!(log.flush(&scope), self.query_peers(&query));
-        let (history, gaps) = merge_history(self.own_history(log, &scope), peers);
-        (Some(history), gaps)
+    /// Whether a replica has just left, and its part has reached neither this one nor the `peers`.
+    fn expects_hand_over(&self, keeper: &HistoryKeeper, peers: &PeerResponses) -> bool {
+        let summary = self.own_history(keeper, &RequestScope::default());
+        summary
+            .age_of_missing_part(&peers.histories)
+            .is_some_and(|age| age < HAND_OVER_TIME)
+    }
+
+    async fn await_hand_over(&self, keeper: &HistoryKeeper) {
+        let Some(peers) = &self.peers else { return };
+        let began = Instant::now();
+        while began.elapsed() < HAND_OVER_TIME {
+            tokio::time::sleep(HAND_OVER_POLL).await;
+            if !self.expects_hand_over(keeper, &peers.query_all(Some(&TrafficQuery::summary())).await) {
+                return;
+            }
+        }
     }
 
     /// Whether every replica reports that no Route has had traffic for `period`. It reads no rule.
     pub(crate) async fn has_been_silent_for(&self, period: Duration) -> bool {
-        let Some(log) = &self.request_log else {
+        let Some(log) = self.request_log() else {
             return true;
         };
         if log.silence(Instant::now()).is_some_and(|silence| silence < period) {
@@ -54,18 +69,14 @@ impl EvidenceSources {
         let Some(peers) = &self.peers else {
             return true;
         };
-        let no_fleet = RequestScope {
-            fleets: BTreeSet::new(),
-            routes: None,
-        };
-        let responses = peers.query_all(Some(&TrafficQuery::new(no_fleet).only_history())).await;
+        let responses = peers.query_all(Some(&TrafficQuery::summary())).await;
         let has_all = responses.gaps.is_empty() && responses.history_gaps.is_empty();
         has_all && responses.histories.iter().all(|part| part.has_been_silent_for(period))
     }
 
     /// The recent requests of `scope`, and a sentence for each replica whose requests are missing.
     pub(super) async fn requests_and_gaps(&self, scope: &RequestScope) -> (Option<RecentRequests>, Vec<String>) {
-        let Some(log) = &self.request_log else {
+        let Some(log) = self.request_log() else {
             return (None, Vec::new());
         };
         let query = TrafficQuery::new(scope.clone());
@@ -76,11 +87,28 @@ impl EvidenceSources {
     /// This replica's requests and history for another one's `query`, each as JSON; empty if it isn't asked for.
     ///
     /// # Errors
-    /// If `query` is malformed.
-    pub async fn traffic_for_peer(&self, query: &[u8]) -> serde_json::Result<(Vec<u8>, Vec<u8>)> {
-        let (Some(log), Some(query)) = (&self.request_log, TrafficQuery::decode(query)?) else {
+    /// If `query` is malformed, or the history that it hands over is refused.
+    pub async fn traffic_for_peer(&self, query: &[u8]) -> anyhow::Result<(Vec<u8>, Vec<u8>)> {
+        let decoded = TrafficQuery::decode(query).context("can't parse the scope of the requests")?;
+        let (Some(keeper), Some(mut query)) = (&self.keeper, decoded) else {
             return Ok(Default::default());
         };
+        if let Some(run) = query.sender.take()
+            && let Some(peers) = &self.peers
+        {
+            peers.note_run(run);
+        }
+        if let Some(batch) = query.hand_over.take() {
+            // Only where there are other replicas is the sender authenticated as one.
+            anyhow::ensure!(
+                self.peers.is_some(),
+                "this agent has no other replicas to take a history from"
+            );
+            keeper
+                .receive(batch, SystemTime::now())
+                .context("can't take over the history")?;
+        }
+        let log = &keeper.log;
         let scope = query.scope();
 
         let mut requests = Vec::new();
@@ -91,17 +119,17 @@ impl EvidenceSources {
         }
         let mut history = Vec::new();
         if query.with_history {
-            history = serde_json::to_vec(&self.own_history(log, &scope))?;
+            history = serde_json::to_vec(&self.own_history(keeper, &scope))?;
         }
         Ok((requests, history))
     }
 
     /// This replica's part of the history of `scope`.
-    fn own_history(&self, log: &RequestLog, scope: &RequestScope) -> ReplicaHistory {
+    fn own_history(&self, keeper: &HistoryKeeper, scope: &RequestScope) -> ReplicaHistory {
         self.record_host_restarts();
-        let part = log.history(scope, Instant::now(), SystemTime::now());
+        let part = keeper.read(scope, Instant::now(), SystemTime::now());
         match &self.peers {
-            Some(peers) => part.among_replicas(peers.client.own_name(), peers.departures()),
+            Some(peers) => part.with_departures(peers.departures()),
             None => part,
         }
     }
@@ -121,6 +149,7 @@ impl EvidenceSources {
         for (rule, of_peer) in std::mem::take(&mut peers.requests) {
             requests.entry(rule).or_default().merge(of_peer);
         }
+        peers.gaps.extend(log_gap(&requests));
         (requests, peers)
     }
 }

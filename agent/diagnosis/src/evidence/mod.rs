@@ -12,7 +12,7 @@ pub mod logs;
 mod name_filter;
 pub mod peers;
 pub mod pods;
-mod processes;
+pub(crate) mod processes;
 mod proxy;
 pub mod rate_limits;
 pub mod resources;
@@ -24,6 +24,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
 use gateway_agent_history::journal::milliseconds;
+use gateway_agent_history::keeper::HistoryKeeper;
 use gateway_agent_history::request_log::store::RequestLog;
 use gateway_agent_infra::admin_client::AdminAddress;
 use gateway_agent_infra::host::guard_protocol::Phase;
@@ -84,8 +85,8 @@ pub struct EvidenceSources {
     peers: Option<Peers>,
     /// The state of the rate limit service; `None` if there is none.
     pub rate_limits: Option<RateLimitStatus>,
-    /// The recent requests; `None` if proxies don't report them.
-    pub request_log: Option<RequestLog>,
+    /// The recent requests and the history; `None` if proxies don't report their requests.
+    pub keeper: Option<HistoryKeeper>,
     /// The agent's pod name; empty outside a cluster.
     name: String,
     /// The previous endpoint counters of Envoys on this host.
@@ -159,7 +160,7 @@ impl EvidenceSources {
             remote: None,
             peers: None,
             rate_limits: None,
-            request_log: None,
+            keeper: None,
             name: String::new(),
             endpoint_history: Arc::default(),
             permits,
@@ -201,10 +202,15 @@ impl EvidenceSources {
         Self { rate_limits, ..self }
     }
 
-    /// Adds the recent requests.
+    /// Adds the recent requests and the history.
     #[must_use]
-    pub fn with_request_log(self, request_log: Option<RequestLog>) -> Self {
-        Self { request_log, ..self }
+    pub fn with_history(self, keeper: Option<HistoryKeeper>) -> Self {
+        Self { keeper, ..self }
+    }
+
+    /// This replica's request log; `None` if proxies don't report their requests.
+    pub fn request_log(&self) -> Option<&RequestLog> {
+        self.keeper.as_ref().map(|keeper| &keeper.log)
     }
 
     /// The proxies that are connected to us.
@@ -336,7 +342,7 @@ impl EvidenceSources {
             wire: Arc::clone(&snapshot.wire),
             routes: routes.iter().map(|route| Arc::clone(&route.name)).collect(),
             listeners: listener_names(&inputs.delivery, key, snapshot),
-            counters: CounterNeed::of_fleet(outcome, key, cluster_count, self.request_log.is_some()),
+            counters: CounterNeed::of_fleet(outcome, key, cluster_count, self.keeper.is_some()),
         };
 
         let statuses = self.statuses.as_ref();

@@ -2,16 +2,16 @@
 //! report on all proxies.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
 use futures::future::join_all;
 use gateway_agent_controller::rate_limit::configuration::RateLimitRuleId;
 use gateway_agent_controller::rate_limit::connections::RateLimitServices;
 use gateway_agent_history::journal::milliseconds;
-use gateway_agent_history::request_log::rates::task::SamplingPeers;
+use gateway_agent_history::keeper::HandOverBatch;
 use gateway_agent_history::request_log::replica_history::ReplicaHistory;
-use gateway_agent_history::request_log::roster::{Departures, ReplicaRoster};
+use gateway_agent_history::request_log::roster::{Departures, ReplicaRoster, ReplicaRun};
 use gateway_agent_support::cluster::replicas::{QUERY_TIMEOUT, Replica, ReplicaClient};
 use gateway_agent_support::program::errors::error_text;
 use gateway_evidence::live::ProxyFacts;
@@ -36,6 +36,12 @@ pub(super) struct TrafficQuery {
     /// Whether the recent requests aren't wanted.
     #[serde(default)]
     pub(super) without_requests: bool,
+    /// What the sender reports about itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) sender: Option<ReplicaRun>,
+    /// History that the sender hands over, since it ends.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) hand_over: Option<HandOverBatch>,
 }
 
 impl TrafficQuery {
@@ -45,7 +51,14 @@ impl TrafficQuery {
             routes,
             with_history: false,
             without_requests: false,
+            sender: None,
+            hand_over: None,
         }
+    }
+
+    /// Asks only for which parts of the history an agent has.
+    pub(super) fn summary() -> Self {
+        Self::new(RequestScope::default()).only_history()
     }
 
     pub(super) fn with_history(self) -> Self {
@@ -192,15 +205,58 @@ impl Peers {
     }
 
     /// The agents that have left, as of the last query.
-    pub(super) fn departures(&self) -> Departures {
-        let roster = self.roster.lock().unwrap_or_else(PoisonError::into_inner);
-        roster.departures().clone()
+    pub(crate) fn departures(&self) -> Departures {
+        self.roster().departures()
     }
 
-    fn update_roster(&self, replicas: &[Replica]) {
+    fn roster(&self) -> MutexGuard<'_, ReplicaRoster> {
+        self.roster.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Lists the agents that are ready, and notices those that have left.
+    async fn list(&self) -> Result<Vec<Replica>, String> {
+        let replicas = self.client.replicas().await?;
         let names = replicas.iter().map(|replica| replica.name.clone()).collect();
-        let mut roster = self.roster.lock().unwrap_or_else(PoisonError::into_inner);
-        roster.update(names, milliseconds(SystemTime::now()));
+        self.roster().update(names, milliseconds(SystemTime::now()));
+        Ok(replicas)
+    }
+
+    /// The agents that are ready. In a rollout, the first is one that stays.
+    pub(crate) async fn youngest_first(&self) -> Result<Vec<Replica>, String> {
+        let mut replicas = self.list().await?;
+        let roster = self.roster();
+        replicas.sort_by_key(|replica| std::cmp::Reverse(roster.start_of(&replica.name)));
+        Ok(replicas)
+    }
+
+    /// Takes in what another agent reports about itself.
+    pub(super) fn note_run(&self, run: ReplicaRun) {
+        self.roster().introduce(run, milliseconds(SystemTime::now()));
+    }
+
+    /// Reports our `run` to the other agents, and learns theirs. Returns whether all responded.
+    pub(crate) async fn introduce(&self, run: ReplicaRun) -> bool {
+        let query = TrafficQuery {
+            sender: Some(run),
+            ..TrafficQuery::summary()
+        };
+        self.query_all(Some(&query)).await.is_complete
+    }
+
+    /// Sends `replica` a `batch` of our history.
+    pub(crate) async fn hand_over(&self, replica: &Replica, batch: HandOverBatch) -> anyhow::Result<()> {
+        let query = TrafficQuery {
+            hand_over: Some(batch),
+            ..TrafficQuery::summary()
+        };
+        let request = ConnectedRequest {
+            requests_of: serde_json::to_vec(&query)?,
+            ..ConnectedRequest::default()
+        };
+        let response = tokio::time::timeout(QUERY_TIMEOUT, self.client.connected(replica, &request)).await??;
+        let is_accepted = ReplicaHistory::decode(&response.history).is_some_and(|part| part.run.is_some());
+        anyhow::ensure!(is_accepted, "it runs another release, or its request log is turned off");
+        Ok(())
     }
 
     /// The proxies and rate limit services connected to the other agents. An agent that doesn't respond is left out,
@@ -244,7 +300,7 @@ impl Peers {
     }
 
     async fn call_all(&self, request: &ConnectedRequest) -> PeerResponses {
-        let replicas = match self.client.replicas().await {
+        let replicas = match self.list().await {
             Ok(replicas) => replicas,
             Err(why) => {
                 tracing::warn!(error = why, "can't discover the other agent replicas");
@@ -252,14 +308,15 @@ impl Peers {
             }
         };
 
-        self.update_roster(&replicas);
-
         let mut merged = PeerResponses {
             is_complete: true,
             ..PeerResponses::default()
         };
         for response in join_all(replicas.iter().map(|replica| self.query_replica(replica, request))).await {
             merged.merge(response);
+        }
+        for run in merged.histories.iter().filter_map(|part| part.run.clone()) {
+            self.note_run(run);
         }
         merged
     }
@@ -278,16 +335,6 @@ impl Peers {
             "can't query another agent replica for its proxies"
         );
         PeerResponses::missing(format!("agent replica {name} {why}"))
-    }
-}
-
-impl SamplingPeers for Peers {
-    async fn send_wanted_sampling(&self, json: Vec<u8>) {
-        let request = ConnectedRequest {
-            wanted_sampling: json,
-            ..ConnectedRequest::default()
-        };
-        self.call_all(&request).await;
     }
 }
 

@@ -54,16 +54,13 @@ impl ExplainService {
         };
 
         let requests = request_scope(&translated, std::slice::from_ref(&scope));
-        let (history, gaps) = self.evidence.history(&requests).await;
-        let history = history.ok_or_else(no_history)?;
-        let owners = with_explain_context(&translated, |context| scope.owners(context, &history));
+        let live = self.evidence.traffic_only(&requests).await;
+        let history = live.history.as_ref().ok_or_else(no_history)?;
+        let owners = with_explain_context(&translated, |context| scope.owners(context, history));
         let visibility = access::restrict(&mut scope, owners, &requester, &translated.outcome.resources).await?;
 
         let query = TimelineQuery { seconds, by, steps };
-        let live = LiveEvidence {
-            history: Some(history),
-            ..LiveEvidence::default()
-        };
+        let gaps = live.request_gaps.clone();
         let build = move |context: &ExplainContext<'_>, history: &TrafficHistory| {
             // A deleted object still has a past.
             if let Some(message) = missing

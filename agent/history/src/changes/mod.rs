@@ -5,8 +5,9 @@ mod concerned;
 mod detect;
 mod drains;
 mod fields;
+pub(crate) mod proxies;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
@@ -85,7 +86,7 @@ impl ChangeLog {
     pub fn read(&self, scope: &RequestScope, now: Instant) -> Vec<HistoryEvent> {
         let wanted = scope.routes.as_ref().map(|names| {
             let routes = names.iter().filter_map(|name| RuleId::route(name));
-            routes.collect::<Vec<RouteId>>()
+            routes.collect::<BTreeSet<RouteId>>()
         });
         let mut events = self.lock();
         events.evict(self.clock.read(now));
@@ -94,6 +95,10 @@ impl ChangeLog {
         for event in events.by_number.values() {
             let Concerned { fleets, routes } = &*event.concerned;
             let has_route = match (routes, &wanted) {
+                // Either may have thousands.
+                (Some(routes), Some(wanted)) if routes.len() < wanted.len() => {
+                    routes.iter().any(|route| wanted.contains(route))
+                }
                 (Some(routes), Some(wanted)) => wanted.iter().any(|route| routes.binary_search(route).is_ok()),
                 _ => true,
             };

@@ -69,7 +69,10 @@ pub(super) struct ServiceFacts {
 
 /// The IR key of the fleet these labels name. The owning-Gateway labels take precedence, because the Gateway's author
 /// could have added the owning-GatewayClass label.
-fn fleet_of(label: impl Fn(&str) -> Option<String>, annotation: impl Fn(&str) -> Option<String>) -> Option<Arc<str>> {
+pub(super) fn fleet_of(
+    label: impl Fn(&str) -> Option<String>,
+    annotation: impl Fn(&str) -> Option<String>,
+) -> Option<Arc<str>> {
     // A name that is too long for its label is in an annotation with the same key.
     let full_name = |key: &str| {
         let value = label(key)?;

@@ -15,6 +15,7 @@ mod metrics;
 mod nodes;
 mod owner;
 mod rate_limit;
+mod ready_pods;
 mod replicas;
 mod rollout;
 mod state;
@@ -44,12 +45,21 @@ use self::desired::RenderContext;
 use self::execute::{ReconcileContext, ReconcileResult, execute_actions};
 use self::metrics::InfraMetrics;
 use self::owner::ManagedScope;
+pub use self::ready_pods::ReadyPods;
 use self::rollout::{LookupResult, RolloutMetrics, Rollouts};
 use self::state::ReconcilerState;
 use self::watches::{WatchEvent, WatchId, Watches};
 
 /// How many fleets are reconciled concurrently.
 const MAX_CONCURRENT_FLEETS: usize = 8;
+
+/// Watches the ready pods of all fleets.
+pub fn watch_ready_pods(
+    client: &Client,
+    settings: &InfraSettings,
+) -> impl futures::Stream<Item = ReadyPods> + Send + use<> {
+    ready_pods::follow(client, &namespaces(settings))
+}
 
 /// Everything the reconciler reads.
 #[derive(Clone)]

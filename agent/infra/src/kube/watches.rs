@@ -91,7 +91,7 @@ impl Watches {
             if self.remote && kind != InfraKind::Service {
                 continue;
             }
-            for namespace in self.scopes() {
+            for namespace in scopes(&self.namespaces) {
                 let source = WatchId {
                     kind: Some(kind),
                     namespace,
@@ -133,7 +133,7 @@ impl Watches {
             "Nodes",
         );
         let slices = ApiResource::from_gvk(&GroupVersionKind::gvk("discovery.k8s.io", "v1", "EndpointSlice"));
-        for namespace in self.scopes() {
+        for namespace in scopes(&self.namespaces) {
             let source = WatchId { kind: None, namespace };
             // EndpointSlices carry the labels of their Service.
             self.follow(
@@ -153,17 +153,7 @@ impl Watches {
         if self.remote {
             return watching::config();
         }
-        let (managed_by, us) = FLEET_MANAGED_BY;
-        let (component, proxy) = FLEET_COMPONENT;
-        watching::config().labels(&format!("{managed_by}={us},{component}={proxy}"))
-    }
-
-    fn scopes(&self) -> Vec<Option<String>> {
-        if self.namespaces.is_empty() {
-            vec![None]
-        } else {
-            self.namespaces.iter().cloned().map(Some).collect()
-        }
+        of_proxies()
     }
 
     /// Starts a watch. `read` reduces each object to a key and a value, and `what` names the objects in messages.
@@ -205,8 +195,24 @@ impl Watches {
     }
 }
 
+/// Selects the objects that have the labels of proxies.
+pub(super) fn of_proxies() -> watcher::Config {
+    let (managed_by, us) = FLEET_MANAGED_BY;
+    let (component, proxy) = FLEET_COMPONENT;
+    watching::config().labels(&format!("{managed_by}={us},{component}={proxy}"))
+}
+
+/// The namespace of each watch; `None` for all, which an empty set means.
+pub(super) fn scopes(namespaces: &BTreeSet<String>) -> Vec<Option<String>> {
+    if namespaces.is_empty() {
+        vec![None]
+    } else {
+        namespaces.iter().cloned().map(Some).collect()
+    }
+}
+
 /// The change that `event` reports, if any. The objects of a list are collected in `listed` until it is complete.
-fn to_change<K, V>(
+pub(super) fn to_change<K, V>(
     event: Event<DynamicObject>,
     listed: &mut Vec<(K, V)>,
     read: &impl Fn(DynamicObject) -> Option<(K, V)>,

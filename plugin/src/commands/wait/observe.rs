@@ -86,7 +86,7 @@ fn poll_until_end(
             return answer;
         }
 
-        // An agent that is being replaced responds again shortly, and then reports the gap.
+        // An agent that is being replaced responds again shortly.
         let state = match answer {
             Ok(observations) => {
                 let busiest = observations

@@ -69,8 +69,11 @@ pub enum EventDetail {
     },
 }
 
-/// A drain is stored as the restart of no proxy in particular, since a new variant would break programs that match on these.
-/// Like a restart, it is an effect and no edit.
+/// In place of a proxy's name, it marks an [`EventDetail::proxies`].
+const ALL_PROXIES: &str = "*";
+
+/// A drain, and proxies that come or go, are stored as the restart of no proxy in particular, since a new variant would
+/// break programs that match on these. Like a restart, they are effects and no edits.
 #[doc(hidden)]
 impl EventDetail {
     /// The proxies of the Gateway began to drain the connections of these `listeners`.
@@ -85,4 +88,48 @@ impl EventDetail {
     pub const fn is_drain(&self) -> bool {
         matches!(self, Self::ProxyRestarted { proxy, reason: _ } if proxy.is_empty())
     }
+
+    /// Ready proxies of the Gateway were `added` or `removed`, after which it had so many `ready` ones.
+    pub fn proxies(added: usize, removed: usize, ready: usize) -> Self {
+        Self::ProxyRestarted {
+            proxy: ALL_PROXIES.to_owned(),
+            reason: format!("{added} {removed} {ready}"),
+        }
+    }
+
+    /// The arguments of [`Self::proxies`], if it is such an event.
+    pub fn proxy_counts(&self) -> Option<(usize, usize, usize)> {
+        let Self::ProxyRestarted { proxy, reason } = self else {
+            return None;
+        };
+        if proxy != ALL_PROXIES {
+            return None;
+        }
+        let mut counts = reason.split(' ').map_while(|count| count.parse().ok());
+        Some((counts.next()?, counts.next()?, counts.next()?))
+    }
+
+    /// Whether a proxy really ended and was started again.
+    pub fn is_restart(&self) -> bool {
+        matches!(self, Self::ProxyRestarted { .. }) && !self.is_drain() && self.proxy_counts().is_none()
+    }
+}
+
+/// When each outage of the fleet `ir_key` among `events` began and ended.
+pub(super) fn times_without_proxy(events: &[HistoryEvent], ir_key: &str) -> Vec<(u64, Option<u64>)> {
+    let mut times = Vec::new();
+    let mut began = None;
+    for event in events {
+        if let Some((_, _, ready)) = event.detail.proxy_counts()
+            && event.fleets.iter().any(|fleet| **fleet == *ir_key)
+        {
+            if ready == 0 {
+                began = began.or(Some(event.at));
+            } else if let Some(start) = began.take() {
+                times.push((start, Some(event.at)));
+            }
+        }
+    }
+    times.extend(began.map(|start| (start, None)));
+    times
 }

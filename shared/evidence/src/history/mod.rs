@@ -41,6 +41,12 @@ pub struct TrafficHistory {
 }
 
 impl TrafficHistory {
+    /// When the fleet `ir_key` lost its last ready proxy, and when it had one again; `None` while it has none.
+    #[doc(hidden)]
+    pub fn times_without_proxy(&self, ir_key: &str) -> Vec<(u64, Option<u64>)> {
+        events::times_without_proxy(&self.events, ir_key)
+    }
+
     /// The length of a rule's interval that starts at `start`; 0 if none can start there. Both are in milliseconds.
     pub const fn interval_starting_at(&self, start: u64) -> u64 {
         let is_old = start / 1000 < rule::short_intervals_from(self.now / 1000);

@@ -33,6 +33,7 @@ use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{LayerCode, LayerName, ReportedObject};
 use gateway_pipeline::PipelineOutput;
 use gateway_translate::decision::RouteKind;
+use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::fleets::fleet::ListenerContext;
 use gateway_xds::table::XdsResources;
 use serde::Serialize;
@@ -76,6 +77,8 @@ pub struct ExplainContext<'a> {
     pub(crate) listener_traffic: OnceCell<Vec<traffic::ListenerTraffic>>,
     /// The clusters of the services that each policy names, by fleet. Computed on first use.
     pub(crate) policy_services: OnceCell<traffic::PolicyClusters>,
+    /// The positions of each Route's events in the history; under `None`, those of all Routes. Computed on first use.
+    pub(crate) events_by_route: OnceCell<BTreeMap<Option<RouteId>, Vec<usize>>>,
     /// The problems of each policy that depend on the rules it applies to. Computed on first use.
     pub(crate) policy_problems: OnceCell<BTreeMap<ReportedObject, Vec<Problem>>>,
     /// By listener: the indexes of its routes for each hostname. Filled on first use.
@@ -111,6 +114,7 @@ impl<'a> ExplainContext<'a> {
             reported_symptoms: OnceCell::new(),
             listener_traffic: OnceCell::new(),
             policy_services: OnceCell::new(),
+            events_by_route: OnceCell::new(),
             policy_problems: OnceCell::new(),
             routes_by_host: RefCell::new(BTreeMap::new()),
             blocked_starts: RefCell::new(BTreeMap::new()),

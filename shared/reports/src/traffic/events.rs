@@ -1,5 +1,7 @@
 //! The changes of the last hour: which concern a Route or a fleet, and how reports word them.
 
+use std::collections::BTreeMap;
+
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::history::{EventDetail, HistoryEvent, TrafficHistory};
 use gateway_findings::problem::Problem;
@@ -28,9 +30,31 @@ pub fn for_fleet<'c>(context: &ExplainContext<'c>, ir_key: &str) -> Vec<&'c Hist
 
 /// The changes that concerned `route` in the fleet `ir_key`, the oldest first.
 pub fn for_route<'c>(context: &ExplainContext<'c>, ir_key: &str, route: &RouteId) -> Vec<&'c HistoryEvent> {
-    let mut events = for_fleet(context, ir_key);
-    events.retain(|event| event.routes.as_ref().is_none_or(|routes| routes.contains(route)));
-    events
+    let Some(TrafficHistory { events, .. }) = history(context) else {
+        return Vec::new();
+    };
+    let index = context.events_by_route.get_or_init(|| positions_by_route(events));
+    let lists = index.get(&None).into_iter().chain(index.get(&Some(route.clone())));
+    let mut positions: Vec<usize> = lists.flatten().copied().collect();
+    positions.sort_unstable();
+    positions
+        .into_iter()
+        .filter_map(|position| events.get(position))
+        .filter(|event| event.fleets.iter().any(|fleet| **fleet == *ir_key))
+        .collect()
+}
+
+fn positions_by_route(events: &[HistoryEvent]) -> BTreeMap<Option<RouteId>, Vec<usize>> {
+    let mut index: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    for (position, event) in events.iter().enumerate() {
+        if event.routes.is_none() {
+            index.entry(None).or_default().push(position);
+        }
+        for route in event.routes.iter().flatten() {
+            index.entry(Some(route.clone())).or_default().push(position);
+        }
+    }
+    index
 }
 
 /// What happened, such as `Service shop/cart-v2 got 3 new endpoints`. For an object that the caller may not list, it has
@@ -50,6 +74,9 @@ pub fn describe(context: &ExplainContext<'_>, event: &HistoryEvent) -> String {
         _ => String::new(),
     };
 
+    if let Some((added, removed, ready)) = event.detail.proxy_counts() {
+        return format!("{object} {}", proxy_changes(added, removed, ready));
+    }
     match &event.detail {
         EventDetail::Created { manager } => format!("{object} was created{}", by(manager)),
         EventDetail::Changed { fields, manager } if is_visible && !fields.is_empty() => {
@@ -69,6 +96,19 @@ pub fn describe(context: &ExplainContext<'_>, event: &HistoryEvent) -> String {
             format!("proxy {proxy} of {object} restarted ({reason})")
         }
         EventDetail::ProxyRestarted { proxy: _, reason } => format!("a proxy of {object} restarted ({reason})"),
+    }
+}
+
+fn proxy_changes(added: usize, removed: usize, ready: usize) -> String {
+    let proxies = |number: usize| format!("{number} ready {}", if number == 1 { "proxy" } else { "proxies" });
+    if ready == 0 {
+        format!("lost {}, and had none left", proxies(removed))
+    } else if added == 0 {
+        format!("lost {}, and had {ready} left", proxies(removed))
+    } else if removed == 0 {
+        format!("got {}", proxies(added))
+    } else {
+        format!("got {} and lost {removed}", proxies(added))
     }
 }
 
@@ -121,6 +161,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use gateway_evidence::live::LiveEvidence;
+    use gateway_evidence::requests::RuleId;
     use gateway_findings::catalogue::SLOWER;
     use gateway_fixtures::checkout_route;
     use gateway_pipeline::PipelineOutput;
@@ -142,6 +183,27 @@ mod tests {
             fleets: vec!["infra/edge".into()],
             routes: None,
         }
+    }
+
+    #[test]
+    fn route_has_its_own_events_and_those_of_its_whole_fleet_in_order() {
+        let route = |name: &str| RuleId::route(&format!("httproute/shop/{name}/")).unwrap();
+        let mut events = Vec::from([1, 2, 3, 4].map(|at| change(at, "spec")));
+        events[0].routes = Some(vec![route("cart"), route("other")]);
+        events[2].routes = Some(vec![route("other")]);
+        events[3].fleets = vec!["infra/inner".into()];
+        let live = LiveEvidence {
+            history: Some(TrafficHistory {
+                events,
+                ..TrafficHistory::default()
+            }),
+            ..LiveEvidence::default()
+        };
+        let outcome = PipelineOutput::default();
+        let sources = Sources::default();
+        let context = ExplainContext::new(&outcome, &sources, Some(&live));
+        let found = for_route(&context, "infra/edge", &route("cart"));
+        assert_eq!(Vec::from_iter(found.iter().map(|event| event.at)), [1, 2]);
     }
 
     #[test]

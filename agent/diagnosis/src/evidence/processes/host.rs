@@ -33,7 +33,7 @@ pub(super) async fn processes(key: &str, instances: &FleetStatus, is_silent: boo
 }
 
 /// What shows that clients get no response. A main thread that is only busy leaves the workers running.
-async fn hang(instance: &InstanceStatus) -> Option<HangEvidence> {
+pub(crate) async fn hang(instance: &InstanceStatus) -> Option<HangEvidence> {
     if instance.state.phase != Phase::Running {
         return None;
     }

@@ -1,7 +1,7 @@
 //! Gathers what the guard or the kubelet knows about the proxies' processes, and records their restarts in the history.
 
 mod containers;
-mod host;
+pub(crate) mod host;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use super::pods::ListedFleets;
 
 impl EvidenceSources {
     /// Records the exits of the Envoys on this host in the history.
-    pub(super) fn record_host_restarts(&self) {
+    pub fn record_host_restarts(&self) {
         let Some(host) = &self.host else { return };
         let host = host.borrow().clone();
         for (key, fleet) in &host.fleets {
@@ -31,7 +31,7 @@ impl EvidenceSources {
     }
 
     fn record_restart(&self, ir_key: &str, proxy: &str, exit: &ProxyExit) {
-        if let Some(log) = &self.request_log {
+        if let Some(log) = self.request_log() {
             let at = SystemTime::UNIX_EPOCH + Duration::from_millis(exit.at);
             log.record_proxy_restart(&Arc::from(ir_key), proxy, &exit.reason, at);
         }
