@@ -96,6 +96,8 @@ pub enum FailureCause {
     NotFound,
     /// The agent rejected the user's client certificate.
     CertificateRejected,
+    /// The agent denied the query, because the user lacks an RBAC permission.
+    QueryDenied,
 }
 
 impl Failure {

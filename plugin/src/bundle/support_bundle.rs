@@ -32,8 +32,8 @@ use gateway_reports::facts::sources::Sources;
 use gateway_reports::facts::visibility::VisibleObjects;
 use gateway_reports::facts::{ExplainContext, evidence_scope as concern};
 use gateway_reports::filter::Filter;
+use gateway_reports::grouped_status::GroupedStatus;
 use gateway_reports::proxies::{GatewaySelector, ProxyList};
-use gateway_reports::status::{self, StatusList};
 use gateway_reports::{explain, resolve};
 use gateway_resources::{Resources, decode};
 use gateway_trace::report::Trace;
@@ -371,7 +371,7 @@ impl Queries for SupportBundle {
             .collect()
     }
 
-    fn status(&self, request: StatusRequest) -> Result<StatusList, Failure> {
+    fn status(&self, request: StatusRequest) -> Result<GroupedStatus, Failure> {
         let StatusRequest {
             targets,
             namespace,
@@ -381,15 +381,16 @@ impl Queries for SupportBundle {
         let filter = self.filter(targets, namespace.as_ref(), selector)?;
         // The recorded list has only the kinds that `status` shows by default.
         let were_kinds_recorded = filter.objects.iter().all(|(kind, _)| kind.is_listed());
-        if let Some(list) = self.document::<StatusList>(STATUS)?
+        if let Some(mut status) = self.document::<GroupedStatus>(STATUS)?
             && were_kinds_recorded
         {
-            return Ok(list.only(&filter, &self.outcome().resources));
+            status.list = status.list.only(&filter, &self.outcome().resources);
+            return Ok(status);
         }
 
         let sources = Sources::default();
         let context = ExplainContext::new(self.require_objects()?, &sources, None);
-        Ok(status::status(&context, &filter))
+        Ok(GroupedStatus::new(&context, &filter))
     }
 
     fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {

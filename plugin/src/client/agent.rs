@@ -28,8 +28,8 @@ use gateway_proto::v1::{
     ResourcesRequest, SendRequest, StatusRequest, Target, TimelineRequest, TraceRequest, TrafficRequest,
     VersionRequest, VersionResponse,
 };
+use gateway_reports::grouped_status::GroupedStatus;
 use gateway_reports::proxies::ProxyList;
-use gateway_reports::status::StatusList;
 use gateway_trace::report::Trace;
 use gateway_trace::request::Request as Traced;
 use hyper_util::rt::TokioIo;
@@ -87,7 +87,7 @@ impl Queries for RunningAgent<'_> {
         Ok(reports)
     }
 
-    fn status(&self, request: StatusRequest) -> Result<StatusList, Failure> {
+    fn status(&self, request: StatusRequest) -> Result<GroupedStatus, Failure> {
         let response = self.call(|mut client| async move { client.status(request).await })?;
         parse_response(&response.into_inner().list)
     }
@@ -95,8 +95,8 @@ impl Queries for RunningAgent<'_> {
     fn status_with_partial(
         &self,
         request: StatusRequest,
-        meanwhile: &mut dyn FnMut(StatusList),
-    ) -> Result<StatusList, Failure> {
+        meanwhile: &mut dyn FnMut(GroupedStatus),
+    ) -> Result<GroupedStatus, Failure> {
         let meanwhile = &RefCell::new(meanwhile);
         let response = self.call(|mut client| async move {
             let mut second_client = client.clone();
@@ -606,7 +606,8 @@ fn refused(location: &AgentLocation, status: &Status) -> Failure {
         Code::DeadlineExceeded => Failure::new(Exit::TimedOut, format!("{location}: {message}")),
         Code::PermissionDenied => undetermined(&format!("denied the request: {message}"))
             .hint("the agent only shows objects that your RBAC permissions let you read: check with kubectl auth can-i")
-            .hint(ASK_FOR_PERMISSION),
+            .hint(ASK_FOR_PERMISSION)
+            .caused_by(FailureCause::QueryDenied),
         // The API server has just accepted the same credentials.
         Code::Unauthenticated if matches!(location, AgentLocation::Cluster { .. }) => {
             let cause = "the API server accepts your kubeconfig, so a proxy in front of it, such as Rancher, \

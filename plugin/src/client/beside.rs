@@ -17,8 +17,9 @@ use gateway_proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
     StatusRequest, VersionResponse,
 };
+use gateway_reports::grouped_status::GroupedStatus;
 use gateway_reports::proxies::ProxyList;
-use gateway_reports::status::{self, ObjectState, StatusList, StatusRow};
+use gateway_reports::status::{self, ObjectState, StatusRow};
 use gateway_trace::report::Trace;
 use gateway_trace::request::Request;
 use serde_json::Value;
@@ -44,22 +45,24 @@ fn is_unserved(state: ObjectState, code: Option<&str>) -> bool {
 }
 
 impl AgentBesideOthers<'_> {
-    /// `list`, which is the agent's answer to `request`, with the rows of other controllers' objects from the cluster.
-    fn with_their_rows(&self, mut list: StatusList, request: &StatusRequest) -> Result<StatusList, Failure> {
-        if !list.items.iter().any(is_left_to_others) {
-            return Ok(list);
+    /// `ours`, which is the agent's answer to `request`, with the rows of other controllers' objects from the cluster.
+    fn with_their_rows(&self, mut ours: GroupedStatus, request: &StatusRequest) -> Result<GroupedStatus, Failure> {
+        if !ours.list.items.iter().any(is_left_to_others) {
+            return Ok(ours);
         }
         let mut theirs = BTreeMap::new();
         for row in self.cluster.rows_of_other_controllers(request)? {
             theirs.insert((row.object.to_string(), row.parent.clone()), row);
         }
-        for row in list.items.iter_mut().filter(|row| is_left_to_others(row)) {
-            if let Some(judged) = theirs.get(&(row.object.to_string(), row.parent.clone())) {
-                row.clone_from(judged);
+        ours.amend(|rows| {
+            for row in rows.iter_mut().filter(|row| is_left_to_others(row)) {
+                if let Some(judged) = theirs.get(&(row.object.to_string(), row.parent.clone())) {
+                    row.clone_from(judged);
+                }
             }
-        }
-        status::sort(&mut list.items);
-        Ok(list)
+            status::sort(rows);
+        });
+        Ok(ours)
     }
 
     /// `ours`, which is the agent's trace of `request`, or the trace at another controller if that gets further.
@@ -83,7 +86,7 @@ impl AgentBesideOthers<'_> {
             selector: String::new(),
             at_once: true,
         })?;
-        Ok(listed.items.iter().any(is_left_to_others))
+        Ok(listed.list.items.iter().any(is_left_to_others))
     }
 }
 
@@ -101,17 +104,17 @@ impl Queries for AgentBesideOthers<'_> {
         Ok(reports)
     }
 
-    fn status(&self, request: StatusRequest) -> Result<StatusList, Failure> {
+    fn status(&self, request: StatusRequest) -> Result<GroupedStatus, Failure> {
         self.with_their_rows(self.agent.status(request.clone())?, &request)
     }
 
     fn status_with_partial(
         &self,
         request: StatusRequest,
-        meanwhile: &mut dyn FnMut(StatusList),
-    ) -> Result<StatusList, Failure> {
-        let mut without_theirs = |mut early: StatusList| {
-            early.items.retain(|row| !is_left_to_others(row));
+        meanwhile: &mut dyn FnMut(GroupedStatus),
+    ) -> Result<GroupedStatus, Failure> {
+        let mut without_theirs = |mut early: GroupedStatus| {
+            early.list.items.retain(|row| !is_left_to_others(row));
             meanwhile(early);
         };
         let list = self.agent.status_with_partial(request.clone(), &mut without_theirs)?;

@@ -8,7 +8,7 @@ use gateway_plugin_input::exit::Failure;
 use gateway_proto::v1::{GraphRequest, StatusRequest};
 use gateway_reports::explain;
 use gateway_reports::facts::ExplainContext;
-use gateway_reports::status::{StatusList, status};
+use gateway_reports::grouped_status::GroupedStatus;
 use gateway_trace::gaps;
 use gateway_trace::report::Trace;
 use gateway_trace::request::Request;
@@ -46,10 +46,10 @@ impl Queries for FileQueries<'_> {
         Ok(reports)
     }
 
-    fn status(&self, request: StatusRequest) -> Result<StatusList, Failure> {
+    fn status(&self, request: StatusRequest) -> Result<GroupedStatus, Failure> {
         let config = &self.context.outcome.config;
         let filter = local::filter(&request.targets, request.namespace.as_ref(), &request.selector, config)?;
-        Ok(status(&self.context, &filter))
+        Ok(GroupedStatus::new(&self.context, &filter))
     }
 
     fn graph(&self, request: GraphRequest) -> Result<Graph, Failure> {

@@ -16,8 +16,8 @@ use gateway_proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
     StatusRequest, VersionResponse,
 };
+use gateway_reports::grouped_status::GroupedStatus;
 use gateway_reports::proxies::ProxyList;
-use gateway_reports::status::StatusList;
 use gateway_trace::report::Trace;
 use gateway_trace::request::Request as Traced;
 use serde_json::Value;
@@ -29,15 +29,15 @@ pub trait Queries {
     fn explain(&self, questions: &[ExplainQuery]) -> Result<Vec<Report>, Failure>;
 
     /// Gets the status rows for `request`.
-    fn status(&self, request: StatusRequest) -> Result<StatusList, Failure>;
+    fn status(&self, request: StatusRequest) -> Result<GroupedStatus, Failure>;
 
     /// Gets the status rows. If slow proxies delay the response, `meanwhile` first receives the rows without their
     /// data.
     fn status_with_partial(
         &self,
         request: StatusRequest,
-        _meanwhile: &mut dyn FnMut(StatusList),
-    ) -> Result<StatusList, Failure> {
+        _meanwhile: &mut dyn FnMut(GroupedStatus),
+    ) -> Result<GroupedStatus, Failure> {
         self.status(request)
     }
 

@@ -16,8 +16,8 @@ use gateway_proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
     StatusRequest, VersionResponse,
 };
+use gateway_reports::grouped_status::GroupedStatus;
 use gateway_reports::proxies::ProxyList;
-use gateway_reports::status::StatusList;
 use gateway_trace::report::Trace;
 use gateway_trace::request::Request as Traced;
 use serde_json::Value;
@@ -70,9 +70,9 @@ impl AmendedSource<'_> {
         trace
     }
 
-    fn amended_list(&self, mut list: StatusList) -> StatusList {
+    fn amended_list(&self, mut list: GroupedStatus) -> GroupedStatus {
         if let Some(evidence) = &self.evidence {
-            evidence.add_to_rows(self.plain(), &mut list.items);
+            list.amend(|rows| evidence.add_to_rows(self.plain(), rows));
         }
         list
     }
@@ -83,7 +83,7 @@ impl Queries for AmendedSource<'_> {
         Ok(self.amended_reports(self.plain().explain(questions)?))
     }
 
-    fn status(&self, request: StatusRequest) -> Result<StatusList, Failure> {
+    fn status(&self, request: StatusRequest) -> Result<GroupedStatus, Failure> {
         // Such a request only looks for objects.
         if request.at_once {
             return self.plain().status(request);
@@ -94,11 +94,11 @@ impl Queries for AmendedSource<'_> {
     fn status_with_partial(
         &self,
         request: StatusRequest,
-        meanwhile: &mut dyn FnMut(StatusList),
-    ) -> Result<StatusList, Failure> {
-        let mut without_amendable = |mut early: StatusList| {
+        meanwhile: &mut dyn FnMut(GroupedStatus),
+    ) -> Result<GroupedStatus, Failure> {
+        let mut without_amendable = |mut early: GroupedStatus| {
             if self.evidence.is_some() {
-                early.items.retain(|row| !may_get_cause(row));
+                early.list.items.retain(|row| !may_get_cause(row));
             }
             meanwhile(early);
         };

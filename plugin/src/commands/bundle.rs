@@ -296,8 +296,8 @@ fn collect_from_agent(client: &QueryClient<'_>, contents: &mut BundleContents) {
     }
 
     let status = client.status(StatusRequest::default());
-    if let Ok(list) = &status {
-        collect_reports(client, list, contents);
+    if let Ok(grouped) = &status {
+        collect_reports(client, &grouped.list, contents);
     }
     contents.add_document(STATUS, status);
     contents.add_document(GRAPH, client.graph(GraphRequest::default()));

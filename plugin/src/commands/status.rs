@@ -9,6 +9,7 @@ use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use gateway_plugin_input::input::Reader;
 use gateway_proto::v1::{self as proto, StatusRequest};
 use gateway_reports::filter::{Filter, LabelTerm};
+use gateway_reports::grouped_status::GroupedStatus;
 use gateway_reports::status::{ObjectState, StatusList, StatusRow};
 
 use super::watch::watch;
@@ -55,34 +56,34 @@ fn list_files(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
     let is_text = matches!(output, Format::Table | Format::Wide);
     let query = |cluster: &TranslatedCluster| FileQueries::new(cluster).status(request(&filter, scope));
     // The query fails if the cluster lacks the type. If every cluster does, the command reports that.
-    let is_relevant = |cluster: &TranslatedCluster| query(cluster).is_ok_and(|list| !list.items.is_empty());
+    let is_relevant = |cluster: &TranslatedCluster| query(cluster).is_ok_and(|status| !status.list.items.is_empty());
     let at_least = if tree.coverage().is_undetermined {
         Exit::Undetermined
     } else {
         Exit::Success
     };
-    let mut document: Option<StatusList> = None;
+    let mut document: Option<GroupedStatus> = None;
     let exit = input.run_per_cluster(
         tree.without_texts(),
         is_text,
         is_relevant,
         printer,
         |cluster, printer| {
-            let list = query(cluster)?;
+            let status = query(cluster)?;
             if is_text {
-                show(None, &list, &filter, *output, printer)?;
+                show(None, &status, &filter, *output, printer)?;
             }
-            let exit = exit_for_list(&list, &filter, false, *fail_on, printer);
+            let exit = exit_for_list(&status.list, &filter, false, *fail_on, printer);
             match &mut document {
                 _ if is_text => {}
-                Some(joined) => add_new_rows(joined, list.items),
-                None => document = Some(list),
+                Some(joined) => add_new_rows(&mut joined.list, status.list.items),
+                None => document = Some(status),
             }
             Ok(exit.and(at_least))
         },
     )?;
-    if let Some(list) = &document {
-        show(None, list, &filter, *output, printer)?;
+    if let Some(status) = &document {
+        show(None, status, &filter, *output, printer)?;
     }
     Ok(exit)
 }
@@ -100,10 +101,10 @@ fn list_live(args: &Status, client: &QueryClient<'_>, printer: &mut Printer<'_>)
     let filter = filter(&args.object, &args.scope, Some(client))?;
     let request = request(&filter, &args.scope);
 
-    let (list, shown) = query_and_print_early_rows(client, request.clone(), output, printer)?;
+    let (status, shown) = query_and_print_early_rows(client, request.clone(), output, printer)?;
     client.note_other_controllers(printer);
-    let at_least = report_gaps(list.source.as_ref(), printer);
-    show(shown.as_deref(), &list, &filter, output, printer)?;
+    let at_least = report_gaps(status.list.source.as_ref(), printer);
+    show(shown.as_deref(), &status, &filter, output, printer)?;
 
     if args.watch {
         let query = || {
@@ -111,13 +112,13 @@ fn list_live(args: &Status, client: &QueryClient<'_>, printer: &mut Printer<'_>)
             client.status(request.clone())
         };
         return watch(
-            list,
+            status,
             query,
-            |before, now, printer| print_changes(before, now, output, printer),
+            |before, now, printer| print_changes(&before.list, now, output, printer),
             printer,
         );
     }
-    Ok(exit_for_list(&list, &filter, true, args.fail_on, printer).and(at_least))
+    Ok(exit_for_list(&status.list, &filter, true, args.fail_on, printer).and(at_least))
 }
 
 /// Gets the list. If slow proxies delay it, a table begins with the rows that are known without them. Returns those too.
@@ -126,21 +127,21 @@ fn query_and_print_early_rows(
     request: StatusRequest,
     format: Format,
     printer: &mut Printer<'_>,
-) -> Result<(StatusList, Option<Vec<StatusRow>>), Failure> {
+) -> Result<(GroupedStatus, Option<Vec<StatusRow>>), Failure> {
     if !matches!(format, Format::Table | Format::Wide) {
         return Ok((client.status(request)?, None));
     }
 
     let style = printer.style;
     let mut shown = None;
-    let mut print_early_rows = |early: StatusList| {
+    let mut print_early_rows = |early: GroupedStatus| {
         // After a write error, the whole table is printed again, which reports it.
-        if !early.items.is_empty()
+        if !early.list.items.is_empty()
             && printer
                 .data(&early_rows(&early, &style, format == Format::Wide))
                 .is_ok()
         {
-            shown = Some(early.items.into_iter().filter(StatusRow::is_final).collect());
+            shown = Some(early.list.items.into_iter().filter(StatusRow::is_final).collect());
         }
     };
     let list = client.status_with_partial(request, &mut print_early_rows)?;
@@ -150,11 +151,12 @@ fn query_and_print_early_rows(
 /// Prints `list`, and says on stderr what it lacks.
 fn show(
     shown: Option<&[StatusRow]>,
-    list: &StatusList,
+    status: &GroupedStatus,
     filter: &Filter,
     format: Format,
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
+    let list = &status.list;
     for what in &list.hidden {
         printer.note(&format!("not shown: {what}"));
     }
@@ -164,7 +166,7 @@ fn show(
             None => printer.note("nothing found anywhere"),
         }
     }
-    print(shown, list, format, printer)
+    print(shown, status, format, printer)
 }
 
 /// The exit code for `list`. Names on stderr the objects of `filter` that it lacks.
@@ -236,10 +238,12 @@ pub(super) fn matching_rows(
 
 /// The rows of `source` that match `filter`, without the data of proxies.
 pub(super) fn search(filter: &Filter, scope: &ScopeFlags, source: &dyn Queries) -> Result<Vec<StatusRow>, Failure> {
-    let list = source.status(StatusRequest {
-        at_once: true,
-        ..request(filter, scope)
-    })?;
+    let list = source
+        .status(StatusRequest {
+            at_once: true,
+            ..request(filter, scope)
+        })?
+        .list;
 
     // A row may be missing only because the user may not read its object.
     let missing = missing_objects(filter, list.items.iter().map(|row| &row.object));
@@ -258,7 +262,7 @@ pub(super) fn verdicts(
     client: &QueryClient<'_>,
 ) -> Result<Vec<StatusRow>, Failure> {
     let filter = filter(words, scope, Some(client))?;
-    let list = client.status(request(&filter, scope))?;
+    let list = client.status(request(&filter, scope))?.list;
     Ok(list.items)
 }
 
@@ -309,15 +313,16 @@ pub(super) const fn exit_for_state(state: ObjectState, live: bool, fail_on: Fail
 /// Prints the list; as a table, without the rows that were `shown` already.
 fn print(
     shown: Option<&[StatusRow]>,
-    list: &StatusList,
+    status: &GroupedStatus,
     format: Format,
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
     let style = printer.style;
     let wide = format == Format::Wide;
+    let list = &status.list;
     match (format, shown) {
-        (Format::Table | Format::Wide, None) => printer.data(&table(list, &style, wide)),
-        (Format::Table | Format::Wide, Some(shown)) => printer.data(&remaining_rows(shown, list, &style, wide)),
+        (Format::Table | Format::Wide, None) => printer.data(&table(status, &style, wide)),
+        (Format::Table | Format::Wide, Some(shown)) => printer.data(&remaining_rows(shown, status, &style, wide)),
         (Format::Json, _) => printer.document(DocumentFormat::Json, list),
         (Format::Yaml, None) => printer.document(DocumentFormat::Yaml, list),
         (Format::Yaml, Some(_)) => {
@@ -334,10 +339,11 @@ fn print(
 /// Prints what changed between `before` and `now`, if anything.
 fn print_changes(
     before: &StatusList,
-    now: &StatusList,
+    status: &GroupedStatus,
     format: Format,
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
+    let now = &status.list;
     let objects =
         |list: &StatusList| -> BTreeSet<String> { list.items.iter().map(|row| row.object.to_string()).collect() };
     for object in objects(before).difference(&objects(now)) {
@@ -347,5 +353,5 @@ fn print_changes(
     if before.items.len() == now.items.len() && changed_rows(&before.items, now).is_empty() {
         return Ok(());
     }
-    print(Some(&before.items), now, format, printer)
+    print(Some(&before.items), status, format, printer)
 }

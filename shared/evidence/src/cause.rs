@@ -160,6 +160,8 @@ const BY_DETAILS: &[(&str, Cause)] = &[
     ("request_overall_timeout", Cause::SlowClient),
     ("request_header_timeout", Cause::SlowClient),
     ("header_list_size_too_large", Cause::RequestHeaders),
+    // By default, it is a redirect to the path without escaped slashes.
+    ("path_normalization_failed", Cause::Malformed),
     ("upgrade_failed", Cause::UpgradeRefused),
     ("request_payload_too_large", Cause::RequestBody),
     ("response_payload_too_large", Cause::Response),

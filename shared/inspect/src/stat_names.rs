@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use gateway_api::kubernetes::metadata::Object as _;
-use gateway_evidence::requests::{RecentRequests, RuleId};
+use gateway_evidence::requests::{ListenerId, RecentRequests, RuleId};
 use gateway_evidence::traffic_counts::Counts;
 use gateway_findings::report::ReportedObject;
 use gateway_ir::listener::http::HttpListener;
@@ -290,6 +290,31 @@ pub fn backends(table: &XdsResources, clusters: &[Arc<str>]) -> BTreeMap<(Arc<st
     backends
 }
 
+/// For each port of a Gateway, the failures among `requests` that Envoy doesn't count as 5xx, such as gRPC errors.
+#[doc(hidden)]
+pub fn failures_without_5xx(context: &ExplainContext<'_>, requests: &RecentRequests) -> Vec<Series> {
+    let mut series = Vec::new();
+    for (id, recent) in requests {
+        if let Some(ListenerId {
+            port,
+            chain: ListenerId::ROUTED,
+            ..
+        }) = ListenerId::parse(&id.rule)
+            && recent.failed_below_400 > 0
+        {
+            let counts = Counts {
+                failed: recent.failed_below_400,
+                ..Counts::default()
+            };
+            for scheme in ["http", "https"] {
+                let places = gateway_ports(context, &id.ir_key, &format!("{scheme}-{port}"));
+                series.extend(places.into_iter().map(|place| Series::new(place, None, counts.clone())));
+            }
+        }
+    }
+    series
+}
+
 /// The Gateways, with their client-facing port, that have `stat_prefix`. Merged Gateways share their ports, and so their
 /// statistics.
 fn gateway_ports(context: &ExplainContext<'_>, ir_key: &str, stat_prefix: &str) -> BTreeSet<TrafficPoint> {
@@ -372,6 +397,23 @@ endpoints: [{{addresses: [{address}], conditions: {{ready: true}}}}]
             total,
             ..Counts::default()
         }
+    }
+
+    #[test]
+    fn failures_without_a_5xx_are_errors_of_their_port() {
+        let outcome = translate(decode::applied("test", &with_class(MANIFESTS)));
+        let id = RuleId {
+            ir_key: "shop/edge".into(),
+            rule: ":10080 requests (routed)".into(),
+        };
+        let mut requests = RecentRequests::new();
+        requests.entry(id).or_default().failed_below_400 = 7;
+        let series = failures_without_5xx(&ExplainContext::new(&outcome, &Sources::default(), None), &requests);
+        assert_eq!(series[0].place.to_string(), "Gateway shop/edge:80");
+        assert_eq!(
+            (series.len(), series[0].counts.total, series[0].counts.failed),
+            (1, 0, 7)
+        );
     }
 
     #[test]

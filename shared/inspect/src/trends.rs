@@ -59,7 +59,7 @@ pub fn totals(timelines: &[Timeline]) -> Traffic {
     let mut traffic = Traffic::empty();
     for timeline in timelines {
         traffic.milliseconds = timeline.seconds.saturating_mul(1000);
-        traffic.from = Some(timeline.from.max(timeline.complete_since));
+        traffic.from = Some(timeline.counted_from());
         traffic.to = Some(timeline.to);
         traffic.hidden.clone_from(&timeline.hidden);
         for gap in &timeline.gaps {

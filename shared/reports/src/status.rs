@@ -1,6 +1,6 @@
 //! The `status` list: one row per object, worst first.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kubernetes::metadata::{Object as _, ObjectMeta};
 use gateway_api::raw_object::RawKind;
@@ -19,6 +19,7 @@ use crate::facts::ExplainContext;
 use crate::facts::sources::{broken_file_problem, subject_of_remark};
 use crate::filter::Filter;
 use crate::foreign;
+use crate::root_cause::{CauseId, RowCause};
 use crate::subjects::{gateway, gateway_class, listener_set, policy, referenced, route, with_source_problems};
 
 /// The `why` of a valid object.
@@ -171,12 +172,21 @@ fn extension_object_matches(filter: &Filter, object: &ReportedObject) -> bool {
 
 /// The rows for the objects that match `filter`.
 pub fn status(context: &ExplainContext<'_>, filter: &Filter) -> StatusList {
-    let mut items = gateway_class_rows(context, filter);
-    items.extend(gateway_rows(context, filter));
-    items.extend(listener_set_rows(context, filter));
-    items.extend(route_rows(context, filter));
-    items.extend(policy_rows(context, filter));
-    items.extend(referenced_object_rows(context, filter));
+    list_and_causes(context, filter).0
+}
+
+/// A row, and its cause if a problem decides its state.
+type RowWithCause = (StatusRow, Option<RowCause>);
+
+/// [`status`], with the causes of the rows.
+pub(crate) fn list_and_causes(context: &ExplainContext<'_>, filter: &Filter) -> (StatusList, Vec<RowCause>) {
+    let mut rows = gateway_class_rows(context, filter);
+    rows.extend(gateway_rows(context, filter));
+    rows.extend(listener_set_rows(context, filter));
+    rows.extend(route_rows(context, filter));
+    rows.extend(policy_rows(context, filter));
+    rows.extend(referenced_object_rows(context, filter));
+    let (mut items, causes): (Vec<_>, Vec<_>) = rows.into_iter().unzip();
     items.extend(unparsable_object_rows(context, filter));
 
     // The placeholders for unread objects are never shown.
@@ -188,13 +198,14 @@ pub fn status(context: &ExplainContext<'_>, filter: &Filter) -> StatusList {
     }
 
     sort(&mut items);
-    StatusList {
+    let list = StatusList {
         api_version: API_VERSION.to_owned(),
         kind: "StatusList".to_owned(),
         items,
         hidden: Vec::new(),
         source: None,
-    }
+    };
+    (list, causes.into_iter().flatten().collect())
 }
 
 /// Sorts `rows`, worst first.
@@ -208,15 +219,43 @@ fn object_row(
     subject: ReportedObject,
     parent: String,
     layers: Vec<LayerResult>,
-) -> StatusRow {
+) -> RowWithCause {
     // A Route has a row for each parent.
     let kind = ExplainKind::parse(&subject.kind).filter(|kind| kind.route().is_none());
     let theirs = kind.and_then(|kind| foreign::layers::of_object(context, kind, &subject.object_key()));
     let layers = theirs.unwrap_or_else(|| with_source_problems(context, &subject, layers));
-    row(subject, parent, &reported(layers), context.live.is_some())
+    row_with_cause(context, subject, parent, layers)
 }
 
-fn gateway_class_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+fn row_with_cause(
+    context: &ExplainContext<'_>,
+    subject: ReportedObject,
+    parent: String,
+    layers: Vec<LayerResult>,
+) -> RowWithCause {
+    let mut first_problems = BTreeMap::new();
+    for layer in &layers {
+        if let Some(problem) = layer.problems.iter().find(|problem| problem.severity != Severity::Info) {
+            first_problems.insert(layer.name, problem.clone());
+        }
+    }
+    let row = row(subject, parent, &reported(layers), context.live.is_some());
+    let cause = row
+        .layer
+        .and_then(|layer| first_problems.get(&layer))
+        .map(|problem| RowCause {
+            object: row.object.clone(),
+            parent: row.parent.clone(),
+            id: CauseId::of(context, problem),
+            why: match &problem.caused_by {
+                Some(root) if problem.doubt.is_none() => root.cause.clone(),
+                _ => row.why.clone(),
+            },
+        });
+    (row, cause)
+}
+
+fn gateway_class_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<RowWithCause> {
     let mut rows = Vec::new();
     for class in context.outcome.resources.gateway_classes().iter() {
         if filter.matches(ExplainKind::GatewayClass, &class.metadata)
@@ -230,7 +269,7 @@ fn gateway_class_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<Stat
     rows
 }
 
-fn gateway_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+fn gateway_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<RowWithCause> {
     let mut rows = Vec::new();
     for gateway in context.outcome.resources.gateways().iter() {
         if filter.matches(ExplainKind::Gateway, &gateway.metadata) {
@@ -246,7 +285,7 @@ fn gateway_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow>
     rows
 }
 
-fn listener_set_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+fn listener_set_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<RowWithCause> {
     let mut rows = Vec::new();
     for set in context.outcome.resources.listener_sets().iter() {
         if filter.matches(ExplainKind::ListenerSet, &set.metadata) {
@@ -258,7 +297,7 @@ fn listener_set_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<Statu
     rows
 }
 
-fn route_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+fn route_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<RowWithCause> {
     let mut rows = Vec::new();
     for (id, fragment) in &context.outcome.translation.routes {
         if let Some(metadata) = context.route_metadata(id.kind, &id.key)
@@ -271,7 +310,7 @@ fn route_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
 }
 
 /// Adds a row for each parent of a Route, or a single row if it has none.
-fn add_route_rows(context: &ExplainContext<'_>, fragment: &RouteFragment, rows: &mut Vec<StatusRow>) {
+fn add_route_rows(context: &ExplainContext<'_>, fragment: &RouteFragment, rows: &mut Vec<RowWithCause>) {
     let subject = context.subject_of(ExplainKind::Route(fragment.kind), &fragment.key);
     if fragment.parents.is_empty() {
         let layers = route::layers(context, fragment, &[]);
@@ -282,26 +321,22 @@ fn add_route_rows(context: &ExplainContext<'_>, fragment: &RouteFragment, rows: 
     for parent in &fragment.parents {
         let parent_name = words::parent(&parent.parent, &fragment.key.namespace);
         if let Some(layers) = foreign::layers::at_parent(context, fragment, parent) {
-            rows.push(row(
-                subject.clone(),
-                parent_name,
-                &reported(layers),
-                context.live.is_some(),
-            ));
+            rows.push(row_with_cause(context, subject.clone(), parent_name, layers));
             continue;
         }
         let layers = route::layers(context, fragment, &[parent]);
-        let mut row = object_row(context, subject.clone(), parent_name, layers);
+        let (mut row, mut cause) = object_row(context, subject.clone(), parent_name, layers);
         if let Some(why) = route::served_elsewhere(context, fragment, parent) {
             row.state = ObjectState::Foreign;
             row.why = why;
+            cause = None;
         }
-        rows.push(row);
+        rows.push((row, cause));
     }
 }
 
 /// The rows of policies and extension resources.
-fn policy_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+fn policy_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<RowWithCause> {
     let mut rows = Vec::new();
     for object in context.outcome.resources.raw_objects().iter() {
         // Extension resources that routes refer to have no parent of their own, so they are only listed on request.
@@ -319,7 +354,7 @@ fn policy_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> 
 }
 
 /// The rows of the objects that serve no traffic by themselves, such as Services.
-fn referenced_object_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+fn referenced_object_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<RowWithCause> {
     let resources = &context.outcome.resources;
     let mut rows = Vec::new();
     for kind in filter.referenced_kinds() {

@@ -320,11 +320,12 @@ fn trace_http_request(
             return trace.with_rejection(LocalRejection {
                 status: 400,
                 why: "the path is invalid, or has escaped slashes that aren't allowed".to_owned(),
-                fix: "correct the path",
+                fix: "correct the path, or set `spec.path.escapedSlashesAction` in a ClientTrafficPolicy",
             });
         }
         NormalizedPath::Redirect(path) => {
-            let text = "the path has escaped slashes, and is redirected to the unescaped path";
+            let text = "the path has escaped slashes, and is redirected to the unescaped path; to forward it, set \
+                        `spec.path.escapedSlashesAction` in a ClientTrafficPolicy";
             return trace.with_redirect(307, text, path);
         }
     }

@@ -7,7 +7,8 @@ use axum::response::Html;
 use gateway_findings::report::ReportedObject;
 use gateway_proto::v1::StatusRequest;
 use gateway_proto::v1::agent_server::Agent as _;
-use gateway_reports::status::{ObjectState, StatusList, StatusRow};
+use gateway_reports::grouped_status::GroupedStatus;
+use gateway_reports::status::{ObjectState, StatusRow};
 use maud::{Markup, html};
 use serde::Deserialize;
 
@@ -32,13 +33,20 @@ pub(super) async fn page(client: PageClient, Query(wanted): Query<ObjectFilter>)
         .status(client.request(StatusRequest::default()))
         .await?
         .into_inner();
-    let list: StatusList = read(&answer.list)?;
-    Ok(layout("Objects", Tab::Objects, &content(&list, &wanted)))
+    let status: GroupedStatus = read(&answer.list)?;
+    Ok(layout("Objects", Tab::Objects, &content(&status, &wanted)))
 }
 
-fn content(list: &StatusList, wanted: &ObjectFilter) -> Markup {
+fn content(status: &GroupedStatus, wanted: &ObjectFilter) -> Markup {
+    let list = &status.list;
     let kinds: BTreeSet<&str> = list.items.iter().map(|row| row.object.kind.as_str()).collect();
-    let found: Vec<&StatusRow> = list.items.iter().filter(|row| wanted.matches(row)).collect();
+    let matching: Vec<&StatusRow> = list.items.iter().filter(|row| wanted.matches(row)).collect();
+    // A search shows each object by itself.
+    let found = if wanted.text.is_empty() && wanted.kind.is_empty() {
+        status.lines(&matching)
+    } else {
+        matching.into_iter().cloned().collect()
+    };
     let shown = found.iter().take(MAX_ROWS);
     html! {
         h1 { "Objects" }

@@ -62,7 +62,11 @@ pub(super) fn coverage(timeline: &Timeline, period: Period) -> Markup {
     let start = timeline.to.unix_seconds().saturating_sub_unsigned(period.seconds());
     html! {
         "Last " (age(timeline.seconds))
-        @if timeline.complete_since.unix_seconds() > start { ", since an agent replica started or left" }
+        @if timeline.counted_from() < timeline.complete_since {
+            ", incomplete before " (time(timeline.complete_since))
+        } @else if timeline.complete_since.unix_seconds() > start {
+            ", since the history began"
+        }
         @if timeline.total.totals.estimated { ", estimated from a sample" }
         "."
     }
@@ -130,7 +134,7 @@ fn charts(timeline: &Timeline) -> Markup {
                 (latency_chart(steps, &changes, &label))
             }
         }
-        p.axis { (time(timeline.from.max(timeline.complete_since))) (time(timeline.to)) }
+        p.axis { (time(timeline.counted_from())) (time(timeline.to)) }
     }
 }
 
@@ -164,11 +168,13 @@ fn entries(timeline: &Timeline) -> Vec<(Timestamp, Markup)> {
             .object
             .as_ref()
             .is_some_and(|object| object.kind == incident.object.kind && object.key() == incident.object.key());
+        let (headline, details) = incident.text.split_once('\n').unwrap_or((&incident.text, ""));
         let entry = html! {
             (mark) " "
             @if !is_own { (object_link(&incident.object)) ": " }
-            (incident.text)
+            (headline)
             @if incident.ongoing { ", and it continues" } @else { ", until " (time(incident.to)) }
+            @for detail in details.lines() { br; span.faint { (detail) } }
         };
         entries.push((incident.from, entry));
     }

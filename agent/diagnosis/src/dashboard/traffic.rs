@@ -29,9 +29,6 @@ use crate::evidence::traffic::traffic_filter;
 /// The most bars that a chart of the history has.
 const STEPS: u32 = 36;
 
-/// The current rate is that of the last steps that cover this many seconds.
-const RATE_SECONDS: u64 = 10;
-
 /// The query string.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -91,9 +88,6 @@ pub(super) async fn page(
             (recording_note(&windows))
         }
         (table("Gateways", &traffic.gateways, &trends))
-        @if history.is_some() && !traffic.gateways.is_empty() {
-            p.faint { "The errors of a Gateway are those of its listeners. Each Route has its own." }
-        }
         (table("Routes", &traffic.routes, &trends))
         @if let Some(history) = &history {
             @if traffic.flows().next().is_none() { p.nothing { "No request or connection ended in this period." } }
@@ -157,11 +151,12 @@ fn table(name: &str, flows: &[Flow], trends: &Trends) -> Markup {
     }
 }
 
-/// A row with the current rate and latency, and the errors of the whole period.
+/// A row with the rate and the errors of the whole period, and the current latency.
 fn line(flow: &Flow, steps: Steps<'_>) -> Markup {
     let latency = steps.iter().rev().flatten().find_map(|step| step.p50.zip(step.p99));
     let count = sum(steps, |step| step.requests);
     let errors = sum(steps, |step| step.failures);
+    let rate = per_second(count, sum(steps, |step| step.seconds).max(1) * 1000);
     let unit = match flow.unit {
         Unit::Requests => "requests",
         Unit::Connections => "connections",
@@ -175,7 +170,7 @@ fn line(flow: &Flow, steps: Steps<'_>) -> Markup {
                 @if let Some(why) = &flow.why { p.faint { (why) } }
             }
             td role="cell" { @if let Some(current) = flow.state { (state(current, None)) } }
-            td role="cell" data-label="rate" { (current_rate(steps)) " " span.faint { (unit) "/s" } }
+            td role="cell" data-label="rate" { (rate) " " span.faint { (unit) "/s" } }
             td role="cell" data-label="errors" {
                 @if errors > 0 { (share(errors, count)) }
                 @else if count > 0 { "none" }
@@ -186,17 +181,4 @@ fn line(flow: &Flow, steps: Steps<'_>) -> Markup {
             td role="cell" { (rate_chart(steps, &[], &format!("{count} {unit}, {errors} errors"))) }
         }
     }
-}
-
-fn current_rate(steps: Steps<'_>) -> f64 {
-    let mut seconds = 0;
-    let mut count = 0;
-    for step in steps.iter().rev().flatten() {
-        seconds += step.seconds;
-        count += step.requests;
-        if seconds >= RATE_SECONDS {
-            break;
-        }
-    }
-    per_second(count, seconds.max(1) * 1000)
 }

@@ -2,7 +2,7 @@
 //! from.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -93,6 +93,9 @@ impl ProxyLogReader {
     async fn read_tail(mut self, tail: usize) -> (Self, Result<LogLines, String>) {
         let mut result = self.read_new_lines().await;
         if let Ok(batch) = &mut result {
+            if batch.lines.len() < tail {
+                batch.lines.splice(..0, self.rotated_lines(0).await);
+            }
             let excess = batch.lines.len().saturating_sub(tail);
             batch.lines.drain(..excess);
         }
@@ -129,27 +132,44 @@ impl ProxyLogReader {
 
     /// Reads the complete lines after `position`, and moves it past them.
     async fn read_from_position(&mut self) -> std::io::Result<Vec<String>> {
-        let mut file = tokio::fs::File::open(&self.path).await?;
-        let length = file.metadata().await?.len();
-        // A file that has shrunk was rotated, so read from the start.
-        let first_unread = if length < self.position { 0 } else { self.position };
-        let start = first_unread.max(length.saturating_sub(MAX_READ_BYTES));
-
-        let mut bytes = Vec::new();
-        file.seek(std::io::SeekFrom::Start(start)).await?;
-        file.take(MAX_READ_BYTES).read_to_end(&mut bytes).await?;
-
-        let end_of_last_line = bytes
-            .iter()
-            .rposition(|byte| *byte == b'\n')
-            .map_or(0, |index| index + 1);
-        bytes.truncate(end_of_last_line);
-        self.position = start + end_of_last_line as u64;
-        // A read that skips the start of the file begins within a line.
-        let partial_lines = usize::from(start > first_unread);
-        let text = String::from_utf8_lossy(&bytes);
-        Ok(text.lines().skip(partial_lines).map(str::to_owned).collect())
+        let mut lines = Vec::new();
+        // A file that has shrunk was rotated.
+        if tokio::fs::metadata(&self.path).await?.len() < self.position {
+            lines = self.rotated_lines(self.position).await;
+            self.position = 0;
+        }
+        let (new_lines, end) = complete_lines(&self.path, self.position).await?;
+        self.position = end;
+        lines.extend(new_lines);
+        Ok(lines)
     }
+
+    /// The lines after `position` in the file that the log was last rotated to; none if there is no such file.
+    async fn rotated_lines(&self, position: u64) -> Vec<String> {
+        let read = complete_lines(&self.path.with_extension("log.1"), position).await;
+        read.map(|(lines, _)| lines).unwrap_or_default()
+    }
+}
+
+/// The complete lines of a file after `position`, and where they end.
+async fn complete_lines(path: &Path, position: u64) -> std::io::Result<(Vec<String>, u64)> {
+    let mut file = tokio::fs::File::open(path).await?;
+    let start = position.max(file.metadata().await?.len().saturating_sub(MAX_READ_BYTES));
+
+    let mut bytes = Vec::new();
+    file.seek(std::io::SeekFrom::Start(start)).await?;
+    file.take(MAX_READ_BYTES).read_to_end(&mut bytes).await?;
+
+    let end_of_last_line = bytes
+        .iter()
+        .rposition(|byte| *byte == b'\n')
+        .map_or(0, |index| index + 1);
+    bytes.truncate(end_of_last_line);
+    // A read that skips the start of the file begins within a line.
+    let partial_lines = usize::from(start > position);
+    let text = String::from_utf8_lossy(&bytes);
+    let lines = text.lines().skip(partial_lines).map(str::to_owned).collect();
+    Ok((lines, start + end_of_last_line as u64))
 }
 
 #[cfg(test)]
@@ -178,5 +198,22 @@ mod tests {
         file.write_all(b" a line\n").unwrap();
         let next = completed("the next lines", time.skip_sleeps_during(lines.next())).await;
         assert_eq!(next.unwrap().unwrap().lines, ["half a line"]);
+    }
+
+    #[tokio::test]
+    async fn log_reader_includes_the_rotated_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let write = |rotated: &str, current: &str| {
+            std::fs::write(folder.path().join("envoy.log.1"), rotated).unwrap();
+            std::fs::write(folder.path().join("envoy.log"), current).unwrap();
+        };
+        write("a\nb\n", "c\nd\n");
+        let nowhere = AdminAddress::Socket(folder.path().join("admin.sock"));
+        let log = ProxyLogReader::new("edge".to_owned(), nowhere, folder.path().join("envoy.log"));
+        let (mut reader, tail) = log.read_tail(3).await;
+        assert_eq!(tail.unwrap().lines, ["b", "c", "d"]);
+
+        write("c\nd\ne\n", "f\n");
+        assert_eq!(reader.read_new_lines().await.unwrap().lines, ["e", "f"]);
     }
 }

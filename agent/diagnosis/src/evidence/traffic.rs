@@ -17,7 +17,7 @@ use gateway_evidence::requests::{RecentRequests, RequestScope, RuleId};
 use gateway_evidence::traffic_counts::Counts;
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::ReportedObject;
-use gateway_inspect::stat_names::{ClusterStatNames, EnvoyStats, with_shared_requests};
+use gateway_inspect::stat_names::{ClusterStatNames, EnvoyStats, failures_without_5xx, with_shared_requests};
 use gateway_inspect::traffic::{ProxySample, Sample, Series, TrafficPoint};
 use gateway_pipeline::PipelineOutput;
 use gateway_reports::facts::ExplainContext;
@@ -216,6 +216,9 @@ impl EvidenceSources {
         let sources = Sources::default();
         let context = ExplainContext::new(outcome, &sources, None);
         let mut series = Vec::new();
+        if route.is_none() {
+            series.extend(failures_without_5xx(&context, &requests));
+        }
         for (route, counts) in counts_missing_from_stats(&requests) {
             let object = ReportedObject {
                 generation: None,
@@ -240,7 +243,7 @@ fn unknown_sample(source: &str, why: String) -> ProxySample {
     }
 }
 
-/// The `requests` that Envoy answered itself, and those that failed with a status below 400, for each Route.
+/// The `requests` that Envoy answered itself, and those that failed without a 5xx, for each Route.
 fn counts_missing_from_stats(requests: &RecentRequests) -> BTreeMap<RouteId, Counts> {
     let mut routes = BTreeMap::<RouteId, Counts>::new();
     for (id, requests) in requests {

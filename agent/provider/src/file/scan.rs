@@ -157,7 +157,7 @@ fn is_missing(folder: &Path) -> bool {
 }
 
 /// Whether a file in a watched directory is read: it has a manifest extension and isn't hidden or an editor's backup.
-fn is_watched_file(path: &Path) -> bool {
+pub(super) fn is_watched_file(path: &Path) -> bool {
     let hidden = path
         .file_name()
         .and_then(|name| name.to_str())

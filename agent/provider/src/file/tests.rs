@@ -543,17 +543,20 @@ async fn load_is_incomplete_until_files_settle_after_start() {
 
 /// Otherwise each scan would trigger the next one.
 #[tokio::test]
-async fn reading_files_triggers_no_watch_event() {
+async fn reading_manifests_and_writing_other_files_triggers_no_watch_event() {
     let above = tempfile::tempdir().unwrap();
     let folder = above.path().join("objects");
     std::fs::create_dir(&folder).unwrap();
     std::fs::write(folder.join("a.yaml"), namespace("a")).unwrap();
     let (sender, mut events) = tokio::sync::mpsc::unbounded_channel();
-    let mut watcher = Watcher::new(sender);
+    let mut watcher = Watcher::new(std::slice::from_ref(&folder), sender);
     watcher.watch(std::slice::from_ref(&folder));
     assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 1);
     std::fs::read(folder.join("a.yaml")).unwrap();
-    // Events arrive in order, so one for the reads would come first.
+    for log in [above.path().join("requests.json"), folder.join("requests.log")] {
+        std::fs::write(log, "a line").unwrap();
+    }
+    // Events arrive in order, so one for those would come first.
     std::fs::write(folder.join("b.yaml"), namespace("b")).unwrap();
     let first = completed("an event", events.recv()).await.unwrap();
     assert_eq!(first.paths, [folder.join("b.yaml")], "{first:?}");

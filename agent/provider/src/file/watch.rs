@@ -30,7 +30,7 @@ const BATCH_DELAY: Duration = Duration::from_millis(3);
 const WRITE_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a file is skipped at most, even if writes continue.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The interval of full rescans, for file systems without events and for symlinks to unwatched places.
+/// The interval of full rescans, for file systems without events and for the targets of symlinks.
 const RESCAN_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Watches until `stop`. `clock` times removals and open writes. Event batches and full rescans use real time.
@@ -45,7 +45,7 @@ pub(super) async fn run(
 ) {
     // Unbounded: events are small and drained at once, and their rate is limited by how fast files can be written.
     let (sender, mut events) = mpsc::unbounded_channel();
-    let mut watcher = Watcher::new(sender);
+    let mut watcher = Watcher::new(&paths, sender);
     let new_scanner = || Scanner::new(&paths, extension_kinds.clone(), last_valid.clone(), clock.clone());
     let mut scanner = new_scanner();
     let mut pending = PendingChanges::default();
@@ -123,6 +123,21 @@ async fn scan_on_blocking_thread(
 /// Whether an event may indicate a change. Reads cause events too, and rescanning on those would loop forever.
 fn may_be_change(kind: EventKind) -> bool {
     !matches!(kind, EventKind::Access(access) if access != AccessKind::Close(AccessMode::Write))
+}
+
+/// Whether `event` can change what is read from the `configured` paths. Their directories may also have busy logs.
+fn concerns_manifests(event: &notify::Event, configured: &[PathBuf]) -> bool {
+    let is_new_name = matches!(
+        event.kind,
+        EventKind::Create(_) | EventKind::Modify(ModifyKind::Name(_))
+    );
+    event.paths.iter().any(|path| {
+        let is_read = configured
+            .iter()
+            .any(|wanted| wanted.starts_with(path) || (path.parent() == Some(wanted) && scan::is_watched_file(path)));
+        // A manifest may be a link through it, as in the volume of a ConfigMap.
+        is_read || (is_new_name && (path.is_symlink() || path.is_dir()))
+    })
 }
 
 /// What the events since the last scan have reported.
@@ -209,11 +224,14 @@ pub(super) struct Watcher {
 }
 
 impl Watcher {
-    pub(super) fn new(events: mpsc::UnboundedSender<notify::Event>) -> Self {
+    /// A watcher that sends the `events` that concern the configured `paths`.
+    pub(super) fn new(paths: &[PathBuf], events: mpsc::UnboundedSender<notify::Event>) -> Self {
+        let configured: Vec<PathBuf> = paths.iter().map(|path| absolute_path(path)).collect();
         let forward = move |event: notify::Result<notify::Event>| {
             // The next full rescan covers an error, and a queue overflow event, which has no path.
             if let Ok(event) = event
                 && may_be_change(event.kind)
+                && concerns_manifests(&event, &configured)
             {
                 // This fails only while the provider stops.
                 drop(events.send(event));

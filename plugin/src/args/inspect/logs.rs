@@ -48,7 +48,7 @@ pub struct Logs {
     #[arg(long, value_name = "DURATION", value_parser = duration::from_flag)]
     pub since: Option<Duration>,
 
-    /// Number of recent lines to read from each proxy [default: 100; 10000 with --since or a Route; 50000 with --failed]
+    /// Print only the last lines that match [default: 100 of each proxy; all with --failed, --since or a Route]
     #[arg(long, value_name = "LINES")]
     pub tail: Option<u32>,
 

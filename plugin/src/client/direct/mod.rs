@@ -45,8 +45,9 @@ use gateway_proto::v1::{
 use gateway_reports::direct::reading::{ClusterRead, ObjectId};
 use gateway_reports::facts::evidence_scope::{self as concern, EvidenceScope};
 use gateway_reports::filter::Filter;
+use gateway_reports::grouped_status::GroupedStatus;
 use gateway_reports::proxies::ProxyList;
-use gateway_reports::status::{StatusList, StatusRow, status};
+use gateway_reports::status::{StatusRow, status};
 use gateway_reports::{explain, resolve};
 use gateway_trace::report::Trace;
 use gateway_trace::request::Request;
@@ -396,7 +397,7 @@ impl Queries for DirectClient<'_> {
         Ok(reports.collect())
     }
 
-    fn status(&self, request: StatusRequest) -> Result<StatusList, Failure> {
+    fn status(&self, request: StatusRequest) -> Result<GroupedStatus, Failure> {
         let StatusRequest {
             targets,
             namespace,
@@ -414,11 +415,10 @@ impl Queries for DirectClient<'_> {
         let live = self.evidence(&loaded, scope.keys())?;
 
         let context = loaded.context(Some(&live));
-        Ok(StatusList {
-            hidden: hidden(context.cluster_read(), &filter),
-            source: self.source(&loaded, None),
-            ..status(&context, &filter)
-        })
+        let mut grouped = GroupedStatus::new(&context, &filter);
+        grouped.list.hidden = hidden(context.cluster_read(), &filter);
+        grouped.list.source = self.source(&loaded, None);
+        Ok(grouped)
     }
 
     fn graph(&self, request: GraphRequest) -> Result<Graph, Failure> {

@@ -125,7 +125,7 @@ impl Objects {
         };
         let request = Request::parse("GET", "http://shop.example.com/", &[], None).unwrap();
         Answers {
-            rows: client.status(StatusRequest::default()).unwrap().items,
+            rows: client.status(StatusRequest::default()).unwrap().list.items,
             report: client.explain(&[question]).unwrap().remove(0),
             trace: client.trace(&request, None).unwrap(),
         }

@@ -11,6 +11,7 @@ use gateway_findings::catalogue::{NO_READY_ENDPOINTS, NO_SUCH_CERTIFICATE};
 use gateway_findings::query::{ExplainKind, ExplainQuery};
 use gateway_findings::report::{Finding, Report};
 use gateway_graph::Graph;
+use gateway_plugin_input::exit::{Failure, FailureCause};
 use gateway_reports::status::{self, ObjectState, StatusRow};
 use gateway_trace::report::Trace;
 
@@ -122,7 +123,28 @@ impl<'a> UserEvidence<'a> {
             may_get_cause(&summary.row)
                 || (deciding_code(&summary.row).is_some_and(is_symptom) && !summary.blocks(&check).is_empty())
         };
-        let reports = explain_owners(source, summaries.iter().filter(|summary| needs_finding(summary)));
+        let reports = match explain_owners(source, summaries.iter().filter(|summary| needs_finding(summary))) {
+            Ok(reports) => reports,
+            // A user may list objects without being allowed to get them.
+            Err(failure)
+                if matches!(
+                    failure.cause(),
+                    Some(FailureCause::Forbidden(_) | FailureCause::QueryDenied)
+                ) =>
+            {
+                Vec::new()
+            }
+            Err(failure) => {
+                for summary in summaries.iter_mut().filter(|summary| needs_finding(summary)) {
+                    summary.row.why = format!(
+                        "{}; can't look up the cause: {}",
+                        summary.row.why,
+                        failure.short_reason()
+                    );
+                }
+                Vec::new()
+            }
+        };
         let mut deciding = Vec::new();
         for summary in &summaries {
             deciding.push(if needs_finding(summary) {
@@ -175,7 +197,10 @@ fn deciding_code(row: &StatusRow) -> Option<&str> {
 }
 
 /// The reports that have the findings of the first `summaries`.
-fn explain_owners<'s>(source: &dyn Queries, summaries: impl Iterator<Item = &'s Summary>) -> Vec<Report> {
+fn explain_owners<'s>(
+    source: &dyn Queries,
+    summaries: impl Iterator<Item = &'s Summary>,
+) -> Result<Vec<Report>, Failure> {
     let mut seen = BTreeSet::new();
     let mut questions = Vec::new();
     for (owner, _) in summaries.flat_map(|summary| &summary.owners) {
@@ -191,8 +216,7 @@ fn explain_owners<'s>(source: &dyn Queries, summaries: impl Iterator<Item = &'s 
         }
     }
     if questions.is_empty() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
-    // A user may list objects without being allowed to get them. The summaries then keep their state and their cause.
-    source.explain(&questions).unwrap_or_default()
+    source.explain(&questions)
 }

@@ -14,6 +14,7 @@ use gateway_proto::v1::{GraphRequest, StatusRequest};
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::sources::Sources;
 use gateway_reports::filter::Filter;
+use gateway_reports::grouped_status::GroupedStatus;
 use gateway_resources::decode;
 use gateway_trace::request::Request;
 use serde_json::{Value, json};
@@ -170,12 +171,12 @@ impl Queries for FakeAgent<'_> {
         Ok(reports)
     }
 
-    fn status(&self, _: StatusRequest) -> Result<status::StatusList, Failure> {
+    fn status(&self, _: StatusRequest) -> Result<GroupedStatus, Failure> {
         let mut list = status::status(&self.0, &Filter::default());
         for row in &mut list.items {
             row.state = served(row.state);
         }
-        Ok(list)
+        Ok(list.into())
     }
 
     fn graph(&self, _: GraphRequest) -> Result<Graph, Failure> {
@@ -221,11 +222,11 @@ fn views(healthy: usize) -> Views {
     };
     let evidence = || UserEvidence::new(&connection, "system", None);
 
-    let mut rows = agent.status(StatusRequest::default()).unwrap().items;
+    let mut rows = agent.status(StatusRequest::default()).unwrap().list.items;
     evidence().add_to_rows(&agent, &mut rows);
     let mut graph = agent.graph(GraphRequest::default()).unwrap();
     evidence().add_to_graph(&agent, &mut graph);
-    let mut reports = explain_owners(&agent, summaries::of_rows(&rows).iter());
+    let mut reports = explain_owners(&agent, summaries::of_rows(&rows).iter()).unwrap();
     evidence().add_to_reports(&mut reports);
 
     let mut urls = ["http://empty.example.com/second", "http://blocked.example.com/isolated"]

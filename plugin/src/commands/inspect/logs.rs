@@ -1,5 +1,6 @@
 //! `logs`: the proxy logs for a Gateway or a Route, or their failed requests.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use kube::api::LogParams;
 
+use super::read_lines::{OVERLAP, ReadLines};
 use super::{require_visible_proxies, single_target};
 use crate::args::connection::ConnectionFlags;
 use crate::args::inspect::logs::Logs;
@@ -25,14 +27,10 @@ use crate::offline::now;
 use crate::render::inspect::requests::{failed_request, failures_summary};
 use crate::render::printer::Printer;
 
-/// The default for `--tail`.
+/// The default for `--tail` without a filter.
 const DEFAULT_TAIL: u32 = 100;
 
-/// The default for `--tail` if the lines are filtered by Route or by time.
-const DEFAULT_FILTERED_TAIL: u32 = 10_000;
-
-/// How many lines of each proxy are searched for failed requests or counted by path. That is more than the kubelet
-/// keeps in one file by default.
+/// How many lines of each proxy a filter searches. That is more than the kubelet keeps in one file by default.
 pub(super) const SEARCHED_TAIL: u32 = 50_000;
 
 /// The name of the proxy container.
@@ -67,42 +65,113 @@ pub fn run(args: &Logs, printer: &mut Printer<'_>) -> CommandResult {
     let namespace = namespace.namespace.as_deref().unwrap_or_else(|| client.namespace());
     let target = single_target(object, namespace)?;
 
-    if *failed {
-        let request = LogsRequest {
+    let wanted = selection(&client, target.as_ref(), *since);
+    let is_filtered = *failed || wanted.route.is_some() || since.is_some();
+    let (read_lines, kept_matches) = match *tail {
+        Some(matches @ 1..) if is_filtered => (matches.max(SEARCHED_TAIL), usize::try_from(matches).ok()),
+        Some(lines) => (lines, None),
+        None if is_filtered => (SEARCHED_TAIL, None),
+        None => (DEFAULT_TAIL, None),
+    };
+    let search = LogSearch {
+        client: &client,
+        connection: &agent.connection,
+        request: LogsRequest {
             target,
-            tail: u64::from(tail.unwrap_or(SEARCHED_TAIL)),
+            tail: read_lines.into(),
             follow: *follow,
-        };
-        return print_failed(&client, &agent.connection, request, *since, printer);
+        },
+        since: *since,
+        kept_matches,
+    };
+    if *failed {
+        print_failed(&search, wanted, printer)
+    } else {
+        print_lines(&search, &wanted, printer)
+    }
+}
+
+/// One run of the command.
+struct LogSearch<'a> {
+    client: &'a QueryClient<'a>,
+    connection: &'a ConnectionFlags,
+    request: LogsRequest,
+    since: Option<Duration>,
+    /// How many of the matches that are already logged are printed; `None` for all.
+    kept_matches: Option<usize>,
+}
+
+impl LogSearch<'_> {
+    /// Whether matches are printed as they are read, from the first one.
+    const fn is_streamed(&self) -> bool {
+        self.request.follow && self.kept_matches.is_none()
     }
 
-    let wanted = selection(&client, target.as_ref(), *since);
-    let is_filtered = wanted.route.is_some() || since.is_some();
-    let default_tail = if is_filtered {
-        DEFAULT_FILTERED_TAIL
-    } else {
-        DEFAULT_TAIL
-    };
-    let request = LogsRequest {
-        target,
-        tail: u64::from(tail.unwrap_or(default_tail)),
-        follow: *follow,
-    };
+    /// Reads the logs up to the present or, if it [is streamed](Self::is_streamed), without end.
+    fn read(&self, mut each: impl FnMut(LogEvent) -> Result<(), Failure>) -> Result<ReadLines, Failure> {
+        let request = LogsRequest {
+            follow: self.is_streamed(),
+            ..self.request.clone()
+        };
+        let mut seen = ReadLines::default();
+        read(self.client, self.connection, request, self.since, |event| {
+            if let LogEvent::Lines(log) = &event {
+                seen.add(log);
+            }
+            each(event)
+        })?;
+        Ok(seen)
+    }
 
-    let mut log_printer = LogPrinter::default();
-    read(&client, &agent.connection, request, *since, |event| {
-        match event {
-            LogEvent::Sources(count) => log_printer.prefix_proxy_name = count > 1,
-            LogEvent::Lines(LogLines { proxy, lines }) => log_printer.print(&proxy, &lines, &wanted, printer)?,
-            LogEvent::Unread(why) => printer.warning(&why),
-            LogEvent::Setup(_) => {}
+    /// With `--follow`, continues after the lines that were `seen`.
+    fn follow(
+        &self,
+        mut seen: ReadLines,
+        mut each: impl FnMut(LogEvent) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        if !self.request.follow || self.is_streamed() {
+            return Ok(());
+        }
+        let request = LogsRequest {
+            tail: OVERLAP as u64,
+            ..self.request.clone()
+        };
+        read(self.client, self.connection, request, self.since, |mut event| {
+            if let LogEvent::Lines(log) = &mut event {
+                seen.remove_from(log);
+            }
+            each(event)
+        })
+    }
+
+    /// Drops all but the last of `matches`, as `--tail` asks.
+    fn keep_last<T>(&self, matches: &mut Vec<T>) {
+        let excess = matches.len().saturating_sub(self.kept_matches.unwrap_or(usize::MAX));
+        matches.drain(..excess);
+    }
+}
+
+/// Prints the lines that are `wanted`, as they are.
+fn print_lines(search: &LogSearch<'_>, wanted: &LogSelection, printer: &mut Printer<'_>) -> CommandResult {
+    let mut lines = MatchingLines::default();
+    let seen = search.read(|event| {
+        lines.add(event, wanted, printer);
+        if search.kept_matches.is_none() {
+            lines.print(printer)?;
         }
         Ok(())
     })?;
+    lines.unprinted.sort_by_key(|(at, _)| *at);
+    search.keep_last(&mut lines.unprinted);
+    lines.print(printer)?;
+    search.follow(seen, |event| {
+        lines.add(event, wanted, printer);
+        lines.print(printer)
+    })?;
 
-    if log_printer.lines == 0 {
+    if lines.printed == 0 {
         printer.note(if wanted.route.is_some() {
-            "no recent log line (--tail) mentions the Route: it had no recent requests, or the access log format \
+            "no recent log line mentions the Route: it had no recent requests, or the access log format \
              lacks %ROUTE_NAME%"
         } else {
             "nothing was logged"
@@ -112,24 +181,20 @@ pub fn run(args: &Logs, printer: &mut Printer<'_>) -> CommandResult {
 }
 
 /// Prints the failed requests, the oldest first, or with `--follow` as they arrive.
-fn print_failed(
-    client: &QueryClient<'_>,
-    connection: &ConnectionFlags,
-    request: LogsRequest,
-    since: Option<Duration>,
-    printer: &mut Printer<'_>,
-) -> CommandResult {
-    let is_following = request.follow;
-    let mut reader = AccessLogReader::new(selection(client, request.target.as_ref(), since));
+fn print_failed(search: &LogSearch<'_>, wanted: LogSelection, printer: &mut Printer<'_>) -> CommandResult {
+    let mut reader = AccessLogReader::new(wanted);
     let mut warnings = GapWarnings::default();
     let mut unprinted = Vec::new();
     let mut failed = 0;
-    read(client, connection, request, since, |event| {
-        let mut requests = requests_in(event, &mut reader);
+    let mut failures_in = |event: LogEvent, reader: &mut AccessLogReader| {
+        let mut requests = requests_in(event, reader);
         requests.retain(AccessLogRequest::has_failed);
         failed += requests.len();
-        unprinted.append(&mut requests);
-        if is_following {
+        requests
+    };
+    let seen = search.read(|event| {
+        unprinted.extend(failures_in(event, &mut reader));
+        if search.is_streamed() {
             warnings.print_new(&reader, printer);
             print_requests(&mut unprinted, printer)?;
         }
@@ -137,8 +202,14 @@ fn print_failed(
     })?;
 
     unprinted.sort_by_key(|request| request.at);
+    search.keep_last(&mut unprinted);
     print_requests(&mut unprinted, printer)?;
     warnings.print_new(&reader, printer);
+    search.follow(seen, |event| {
+        print_requests(&mut failures_in(event, &mut reader), printer)?;
+        warnings.print_new(&reader, printer);
+        Ok(())
+    })?;
     printer.note(&failures_summary(failed, reader.coverage(), warnings.is_any()));
     Ok(if failed == 0 && warnings.is_any() {
         Exit::Undetermined
@@ -228,37 +299,46 @@ fn route_name_prefix(route: &Target) -> String {
     )
 }
 
-/// What was printed so far.
+/// The lines that a selection matches.
 #[derive(Default)]
-struct LogPrinter {
-    lines: usize,
+struct MatchingLines {
+    /// Each with its time, in milliseconds since 1970.
+    unprinted: Vec<(Option<i64>, String)>,
+    printed: usize,
+    /// The last time in the log of each proxy. A multi-line Envoy message has its timestamp on the first line.
+    times: BTreeMap<String, Option<i64>>,
     /// Whether lines begin with the name of their proxy.
     prefix_proxy_name: bool,
 }
 
-impl LogPrinter {
-    fn print(
-        &mut self,
-        proxy: &str,
-        lines: &[String],
-        wanted: &LogSelection,
-        printer: &mut Printer<'_>,
-    ) -> Result<(), Failure> {
-        let mut text = String::new();
-        // A multi-line Envoy message has its timestamp on the first line.
-        let mut is_recent = wanted.since.is_none();
+impl MatchingLines {
+    fn add(&mut self, event: LogEvent, wanted: &LogSelection, printer: &mut Printer<'_>) {
+        match event {
+            LogEvent::Sources(count) => self.prefix_proxy_name = count > 1,
+            LogEvent::Lines(log) => self.add_lines(log, wanted),
+            LogEvent::Unread(why) => printer.warning(&why),
+            LogEvent::Setup(_) => {}
+        }
+    }
+
+    fn add_lines(&mut self, LogLines { proxy, lines }: LogLines, wanted: &LogSelection) {
+        let prefix = if self.prefix_proxy_name {
+            format!("[{proxy}] ")
+        } else {
+            String::new()
+        };
+        let at = self.times.entry(proxy).or_default();
         for line in lines {
-            if let (Some(since), Some(at)) = (wanted.since, time_of(line)) {
-                is_recent = at >= since;
-            }
-            if is_recent && wanted.route.as_ref().is_none_or(|route| line.contains(route)) {
-                if self.prefix_proxy_name {
-                    text.push_str(&format!("[{proxy}] "));
-                }
-                text.push_str(&format_line!("{line}"));
-                self.lines += 1;
+            *at = time_of(&line).or(*at);
+            if *at >= wanted.since && wanted.route.as_ref().is_none_or(|route| line.contains(route)) {
+                self.unprinted.push((*at, format_line!("{prefix}{line}")));
             }
         }
+    }
+
+    fn print(&mut self, printer: &mut Printer<'_>) -> Result<(), Failure> {
+        self.printed += self.unprinted.len();
+        let text: String = self.unprinted.drain(..).map(|(_, line)| line).collect();
         if text.is_empty() { Ok(()) } else { printer.data(&text) }
     }
 }

@@ -4,6 +4,7 @@ pub mod config;
 pub mod ir;
 pub mod log_level;
 pub mod logs;
+mod read_lines;
 pub mod snapshot;
 pub mod stats;
 

@@ -25,6 +25,7 @@ use crate::commands::status::{matching_rows, verdicts};
 use crate::commands::watch::watch;
 use crate::render::inspect::traffic::{path_table, table};
 use crate::render::printer::Printer;
+use crate::render::time_with_seconds;
 
 /// How often proxies are sampled. Each sample is one point in the charts.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
@@ -147,11 +148,14 @@ fn read_history(
 ) -> Result<Figures, Failure> {
     let wanted_seconds = args.since.unwrap_or(DEFAULT_HISTORY).as_secs();
     // A history that is shorter than the period gets all points of the charts.
-    let start = client
-        .agent()?
-        .timeline(target, Duration::from_secs(1), RowKind::Route, 0)?;
-    let kept_seconds = start.to.unix_seconds().abs_diff(start.complete_since.unix_seconds());
-    let period = Duration::from_secs(wanted_seconds.min(kept_seconds + 1).clamp(1, HISTORY_SECONDS));
+    let start = client.agent()?.timeline(
+        target,
+        Duration::from_secs(wanted_seconds.clamp(1, HISTORY_SECONDS)),
+        RowKind::Route,
+        0,
+    )?;
+    let kept_seconds = start.seconds;
+    let period = Duration::from_secs(wanted_seconds.min(kept_seconds).clamp(1, HISTORY_SECONDS));
     let mut kinds = vec![RowKind::Route, row_kind(args.by).unwrap_or(RowKind::Backend)];
     kinds.dedup();
 
@@ -172,9 +176,14 @@ fn read_history(
     retain_flows(&mut traffic, |object| filter.matches(object));
 
     let mut figures = Figures::new(traffic, trends);
-    if args.since.is_some() && kept_seconds < wanted_seconds {
+    if start.counted_from() < start.complete_since {
+        let time = time_with_seconds(start.complete_since);
         figures.note = Some(format!(
-            "the history reaches back only {}: it begins when an agent replica starts, and keeps one hour",
+            "the history is incomplete before {time}: requests may be missing"
+        ));
+    } else if args.since.is_some() && kept_seconds < wanted_seconds {
+        figures.note = Some(format!(
+            "the history reaches back only {}; the agent keeps at most one hour",
             age(kept_seconds)
         ));
     }

@@ -178,7 +178,11 @@ fn health_checks(prepared: &mut PreparedInstall, agent: &AgentFlags) -> Vec<Inst
 /// The checks for the objects that `status` finds a problem with.
 fn object_checks(agent: &AgentFlags) -> Vec<InstallCheck> {
     let list = QueryClient::new(agent).and_then(|client| client.status(StatusRequest::default()));
-    check_objects(&list.map(|list| list.items).map_err(|failure| failure.to_string()))
+    check_objects(
+        &list
+            .map(|status| status.list.items)
+            .map_err(|failure| failure.to_string()),
+    )
 }
 
 /// Queries the agent for its version and its proxies.

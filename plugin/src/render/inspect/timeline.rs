@@ -1,6 +1,7 @@
 //! Renders a timeline: sparklines of the traffic, and the changes and incidents in order.
 
 use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_findings::escape::one_line;
 use gateway_findings::words::age;
 use gateway_inspect::timeline::{Incident, IncidentKind, Timeline, TrafficStep};
 use gateway_inspect::traffic::{Latency, Unit};
@@ -48,9 +49,11 @@ pub fn notes(timeline: &Timeline) -> Vec<String> {
     let known_seconds = seconds_between(timeline.complete_since, timeline.to);
     if timeline.complete_since > timeline.from && known_seconds < 3599 {
         let start = time_with_seconds(timeline.complete_since);
-        notes.push(format!(
-            "the history begins at {start}, when an agent replica started or left"
-        ));
+        notes.push(if timeline.counted_from() < timeline.complete_since {
+            format!("the history is incomplete before {start}: requests may be missing")
+        } else {
+            format!("the history begins at {start}: earlier requests are unknown")
+        });
     }
     for gap in &timeline.gaps {
         notes.push(format!("requests may be missing: {gap}"));
@@ -116,12 +119,13 @@ fn charts(timeline: &Timeline, style: &Style) -> String {
     if totals.failures > 0 {
         failures = style.paint(Tone::Bad, &failures);
     }
-    text.push_str(&chart(
-        "failures",
-        &failures,
-        &share_of(totals.failures, totals.requests),
-        style,
-    ));
+    let is_incomplete = !timeline.gaps.is_empty() || timeline.counted_from() < timeline.complete_since;
+    let failed = if totals.failures == 0 && is_incomplete {
+        "none recorded".to_owned()
+    } else {
+        share_of(totals.failures, totals.requests)
+    };
+    text.push_str(&chart("failures", &failures, &failed, style));
     if totals.unserved > 0 {
         let unserved = line_of(|step| Some(step.unserved as f64 / step.seconds.max(1) as f64));
         text.push_str(&chart(
@@ -200,7 +204,7 @@ fn entries(timeline: &Timeline, style: &Style, wide: bool) -> String {
         entries.push(Entry {
             at: event.at,
             mark: Mark::NotReached,
-            text: event.text.clone(),
+            text: one_line(&event.text).to_string(),
         });
     }
     for incident in &timeline.incidents {
@@ -224,7 +228,7 @@ fn entries(timeline: &Timeline, style: &Style, wide: bool) -> String {
     }
 
     if entries.is_empty() {
-        text.push_str("  no change, and no failed request\n");
+        text.push_str("  no change, and no incident\n");
     }
     let omitted = timeline.omitted_events + timeline.omitted_incidents;
     if omitted > 0 {
@@ -276,6 +280,7 @@ fn incident_entry(timeline: &Timeline, incident: &Incident) -> Entry {
         .object
         .as_ref()
         .is_some_and(|own| own.to_string() == object.to_string());
+    let (headline, details) = text.split_once('\n').unwrap_or((text, ""));
     let owner = if is_own { String::new() } else { format!("{object}: ") };
     Entry {
         at,
@@ -284,7 +289,7 @@ fn incident_entry(timeline: &Timeline, incident: &Incident) -> Entry {
         } else {
             Mark::Warning
         },
-        text: format!("{owner}{text}, {when}"),
+        text: format!("{owner}{headline}, {when}\n{details}"),
     }
 }
 
@@ -292,7 +297,10 @@ fn incident_entry(timeline: &Timeline, incident: &Incident) -> Entry {
 fn indented(start: &str, text: &str, style: &Style) -> String {
     let indent = width(start);
     let mut lines = String::new();
-    for (index, line) in wrap(text, style.width.saturating_sub(indent)).iter().enumerate() {
+    let wrapped = text
+        .lines()
+        .flat_map(|line| wrap(line, style.width.saturating_sub(indent)));
+    for (index, line) in wrapped.enumerate() {
         if index == 0 {
             lines.push_str(&format_line!("{start}{line}"));
         } else {
@@ -352,7 +360,7 @@ timeline from 14:00:00 UTC to 14:01:00 UTC, in steps of 10 s
   14:00:23 UTC  - Backend shop/app changed spec.endpoints[0].ip.port
   14:00:23 UTC  x 26 of 30 requests got 500, for about 11 s
   14:00:34 UTC  - Backend shop/app changed spec.endpoints[0].ip.port
-  the history begins at 14:00:10 UTC, when an agent replica started or left
+  the history begins at 14:00:10 UTC: earlier requests are unknown
 ";
         assert_eq!(timeline(&undone_change(), &ASCII, false), expected);
     }

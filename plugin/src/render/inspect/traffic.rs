@@ -113,10 +113,6 @@ pub fn table(traffic: &Traffic, trends: &Trends, by: Option<RowKind>, style: &St
     let mut remarks = problem_lines(traffic);
     remarks.extend(flows.iter().filter_map(|flow| delay_line(flow)));
     if let Some((from, to)) = traffic.from.zip(traffic.to) {
-        let shows_gateways = matches!(by, None | Some(RowKind::Route)) && !traffic.gateways.is_empty();
-        if shows_gateways && traffic.routes.iter().any(|flow| flow.errors > 0) {
-            remarks.push("The errors of a Gateway don't include those of its Routes".to_owned());
-        }
         let is_estimated = flows.iter().any(|flow| flow.estimated.is_some());
         let estimated = if is_estimated { ", estimated from a sample" } else { "" };
         remarks.push(format!("Traffic {}{estimated}", period(from, to)));

@@ -1,15 +1,13 @@
 //! Renders the status of many objects: one line each, and a summary line.
 
-mod causes;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Cell;
 use gateway_findings::escape::one_line;
 use gateway_findings::report::{LayerName, ReportedObject};
+use gateway_reports::grouped_status::GroupedStatus;
 use gateway_reports::status::{BASED_ON_FILES, ObjectState, StatusList, StatusRow};
 
-use self::causes::SharedCauses;
 use super::style::{Mark, Style, Tone};
 use super::table::{state as state_cell, table as rows};
 use super::text::{object_count, width, wrap};
@@ -24,32 +22,32 @@ const MIN_NAME_WIDTH: usize = 9;
 const WIDEST_STATE: &str = "STATE       ";
 
 /// The rows as a table, and the summary line.
-pub fn table(list: &StatusList, style: &Style, wide: bool) -> String {
+pub fn table(status: &GroupedStatus, style: &Style, wide: bool) -> String {
     let StatusList {
         api_version: _,
         kind: _,
         items,
         hidden: _,
         source: _,
-    } = list;
+    } = &status.list;
     if items.is_empty() {
         return String::new();
     }
     let all: Vec<&StatusRow> = items.iter().collect();
-    header_and_rows(&all, list, "STATE", style, wide).concat() + &summary_line(items, style)
+    header_and_rows(&all, status, "STATE", style, wide).concat() + &summary_line(items, style)
 }
 
-/// The table header, and the rows of `list` that are already final.
-pub fn early_rows(list: &StatusList, style: &Style, wide: bool) -> String {
-    let final_rows: Vec<&StatusRow> = list.items.iter().filter(|row| row.is_final()).collect();
-    header_and_rows(&final_rows, list, WIDEST_STATE, style, wide).concat()
+/// The table header, and the rows of `status` that are already final.
+pub fn early_rows(status: &GroupedStatus, style: &Style, wide: bool) -> String {
+    let final_rows: Vec<&StatusRow> = status.list.items.iter().filter(|row| row.is_final()).collect();
+    header_and_rows(&final_rows, status, WIDEST_STATE, style, wide).concat()
 }
 
 /// The rows that weren't `shown` yet, and the summary line.
-pub fn remaining_rows(shown: &[StatusRow], list: &StatusList, style: &Style, wide: bool) -> String {
-    let lines = header_and_rows(&changed_rows(shown, list), list, WIDEST_STATE, style, wide);
+pub fn remaining_rows(shown: &[StatusRow], status: &GroupedStatus, style: &Style, wide: bool) -> String {
+    let lines = header_and_rows(&changed_rows(shown, &status.list), status, WIDEST_STATE, style, wide);
     let without_header: String = lines.into_iter().skip(1).collect();
-    without_header + &summary_line(&list.items, style)
+    without_header + &summary_line(&status.list.items, style)
 }
 
 /// The rows of `list` that differ from those `shown`.
@@ -91,10 +89,22 @@ impl ComparedRow {
     }
 }
 
-/// The text of the header and of each `selected` row, in columns wide enough for all of `list`.
-fn header_and_rows(selected: &[&StatusRow], list: &StatusList, state: &str, style: &Style, wide: bool) -> Vec<String> {
+/// The text of the header and of the lines for the `selected` rows, in columns wide enough for all of `status`.
+fn header_and_rows(
+    selected: &[&StatusRow],
+    status: &GroupedStatus,
+    state: &str,
+    style: &Style,
+    wide: bool,
+) -> Vec<String> {
+    let list = &status.list;
+    let shown = if wide {
+        selected.iter().copied().cloned().collect()
+    } else {
+        status.lines(selected)
+    };
     // The other rows are laid out too, so that they set the widths, and are then cut off.
-    let mut laid_out = selected.to_vec();
+    let mut laid_out: Vec<&StatusRow> = shown.iter().collect();
     if selected.len() < list.items.len() {
         laid_out.extend(&list.items);
     }
@@ -106,25 +116,19 @@ fn header_and_rows(selected: &[&StatusRow], list: &StatusList, state: &str, styl
     let mut lines = table.lines();
     let header = lines.next().unwrap_or_default();
     let why_column = width(header).saturating_sub("WHY".len());
-    let causes = if wide {
-        SharedCauses::default()
-    } else {
-        SharedCauses::of(&list.items)
-    };
 
     let mut texts = vec![format!("{header}\n")];
-    for (row, line) in selected.iter().zip(lines) {
-        texts.push(with_why(line, &why(row, &causes), why_column, terminal));
+    for (row, line) in shown.iter().zip(lines) {
+        texts.push(with_why(line, &why(row), why_column, terminal));
     }
     texts
 }
 
-/// The cause of `row` and its code, or which row has that cause.
-fn why<'l>(row: &'l StatusRow, causes: &SharedCauses<'l>) -> String {
-    match (&row.code, causes.printed_by(row)) {
-        (Some(code), Some(other)) => format!("same as {other} ({code})"),
-        (Some(code), None) => format!("{} ({code})", row.why),
-        (None, _) => row.why.clone(),
+/// The cause of `row` and its code.
+fn why(row: &StatusRow) -> String {
+    match &row.code {
+        Some(code) => format!("{} ({code})", row.why),
+        None => row.why.clone(),
     }
 }
 
@@ -331,14 +335,14 @@ HTTPRoute  shop       home     infra/edge:https:443  ✓ serving
 HTTPRoute  shop       returns  infra/other           ✓ serving
 2 objects: 1 serving, 1 broken
 ";
-        assert_eq!(table(&list(), &STYLE, false), want);
+        assert_eq!(table(&list().into(), &STYLE, false), want);
     }
 
     #[test]
     fn status_output_matches_snapshots() {
-        check("status", |style| table(&list(), style, false));
+        check("status", |style| table(&list().into(), style, false));
         documents("status", &list());
-        check_wide("status-wide", |style| table(&list(), style, true));
+        check_wide("status-wide", |style| table(&list().into(), style, true));
     }
 
     #[test]
@@ -350,46 +354,12 @@ HTTPRoute  shop       returns  infra/other           ✓ serving
                 table_width: Some(columns),
                 ..STYLE
             };
-            let text = table(&list, &style, false);
+            let text = table(&list.clone().into(), &style, false);
             assert!(text.lines().all(|line| width(line) <= columns), "{text}");
             let words: Vec<&str> = text.split_whitespace().collect();
             let cause = "no hostname in common with *.example.com (EGX-1203)";
             assert!(words.join(" ").contains(cause), "{text}");
         }
-    }
-
-    /// The causes in the table of objects of these `kinds` that have the same cause in `layer`.
-    fn causes_of(kinds: &[&str], layer: LayerName, wide: bool) -> Vec<String> {
-        let mut list = list();
-        list.items.clear();
-        for (index, kind) in kinds.iter().enumerate() {
-            let name = index.to_string();
-            let mut row = row(&name, "", ObjectState::Broken, Some(layer), "it is down", Some("EGX-1"));
-            (*kind).clone_into(&mut row.object.kind);
-            list.items.push(row);
-        }
-        let text = table(&list, &STYLE, wide);
-        let lines = text.lines().filter_map(|line| line.strip_suffix(" (EGX-1)"));
-        lines.map(|line| line.rsplit("  ").next().unwrap().to_owned()).collect()
-    }
-
-    #[test]
-    fn shared_cause_is_printed_on_its_only_route_or_on_what_routes_share() {
-        assert_eq!(
-            causes_of(&["Backend", "HTTPRoute"], LayerName::Warming, false),
-            ["same as HTTPRoute shop/1", "it is down"]
-        );
-        assert_eq!(
-            causes_of(&["Gateway", "HTTPRoute", "HTTPRoute"], LayerName::Delivery, false),
-            ["it is down", "same as Gateway shop/0", "same as Gateway shop/0"]
-        );
-    }
-
-    #[test]
-    fn cause_is_repeated_in_wide_output_and_for_separate_mistakes() {
-        let twice = ["it is down", "it is down"];
-        assert_eq!(causes_of(&["Backend", "HTTPRoute"], LayerName::Warming, true), twice);
-        assert_eq!(causes_of(&["HTTPRoute", "HTTPRoute"], LayerName::Ir, false), twice);
     }
 
     #[test]
@@ -398,9 +368,9 @@ HTTPRoute  shop       returns  infra/other           ✓ serving
         for row in &mut early.items[1..] {
             row.state = ObjectState::Unknown;
         }
-        let first = early_rows(&early, &STYLE, false);
-        let rest = remaining_rows(&early.items[..1], &list(), &STYLE, false);
+        let first = early_rows(&early.clone().into(), &STYLE, false);
+        let rest = remaining_rows(&early.items[..1], &list().into(), &STYLE, false);
         assert_eq!(first.lines().count(), 2, "{first}");
-        assert_eq!(first + &rest, table(&list(), &STYLE, false));
+        assert_eq!(first + &rest, table(&list().into(), &STYLE, false));
     }
 }

@@ -158,6 +158,9 @@ impl AccessLogRequest {
 
     /// Why it failed, in a few words; empty if the log doesn't show that.
     pub fn why(&self) -> String {
+        if self.cause == Some(Cause::Malformed) && self.status == 307 {
+            return "escaped slash in the path".to_owned();
+        }
         let label = self.cause.map(cause_label).unwrap_or_default();
         if let Some(status @ 1..) = self.grpc_status
             && self.status == 200

@@ -50,6 +50,23 @@ pub struct Timeline {
     pub hidden: Vec<String>,
 }
 
+impl Timeline {
+    /// When the totals begin. That is before `complete_since` if a part of the earlier history is known.
+    #[doc(hidden)]
+    pub fn counted_from(&self) -> Timestamp {
+        // The totals include the second of the query.
+        let start = self
+            .to
+            .unix_seconds()
+            .saturating_add(1)
+            .saturating_sub_unsigned(self.seconds);
+        match Timestamp::from_unix_milliseconds(start.saturating_mul(1000)) {
+            Some(counted) if start < self.complete_since.unix_seconds() => counted,
+            _ => self.from.max(self.complete_since),
+        }
+    }
+}
+
 /// What a row stands for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -90,7 +107,7 @@ pub struct TimelineRow {
     /// The Route, Gateway or backend. Among backends and endpoints, a Route stands for its requests that reached no
     /// backend.
     pub object: ReportedObject,
-    /// The port of a Gateway. What reaches a Route counts as served there.
+    /// The port of a Gateway. Its row includes the requests of its Routes.
     pub port: Option<u16>,
     /// The endpoint's address; absent for requests that reached none, and for the endpoints beyond the limit.
     pub endpoint: Option<String>,

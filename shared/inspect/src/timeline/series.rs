@@ -41,8 +41,21 @@ pub(super) fn is_unserved(outcome: OutcomeKey) -> bool {
     !is_redirect && matches!(outcome.cause.effect(), CauseEffect::Refusal | CauseEffect::Answer)
 }
 
+/// Whether it is shown as an error. A rule without endpoints has a direct response with 503.
+fn is_error(outcome: OutcomeKey) -> bool {
+    outcome.cause.is_failure() || (outcome.cause == Cause::DirectResponse && outcome.status >= 500)
+}
+
+fn errors(counts: &TrafficCounts) -> u64 {
+    let outcomes = counts.others.iter().filter(|(outcome, _)| is_error(**outcome));
+    outcomes.map(|(_, count)| count.estimated).sum()
+}
+
 fn unserved(counts: &TrafficCounts) -> u64 {
-    let outcomes = counts.others.iter().filter(|(outcome, _)| is_unserved(**outcome));
+    let outcomes = counts
+        .others
+        .iter()
+        .filter(|(outcome, _)| is_unserved(**outcome) && !is_error(**outcome));
     outcomes.map(|(_, count)| count.estimated).sum()
 }
 
@@ -57,7 +70,7 @@ pub(super) fn outcomes(counts: &TrafficCounts, is_wanted: impl Fn(OutcomeKey) ->
             None => outcomes.push(OutcomeCount {
                 status: key.status,
                 outcome,
-                failure: key.cause.is_failure(),
+                failure: is_error(*key),
                 count: count.estimated,
             }),
         }
@@ -81,7 +94,7 @@ pub(super) fn totals(counts: &TrafficCounts) -> TrafficTotals {
     });
     TrafficTotals {
         requests: counts.total().estimated,
-        failures: counts.with_effect(CauseEffect::Failure).estimated,
+        failures: errors(counts),
         unserved: unserved(counts),
         outcomes: outcomes(counts, |_| true),
         latency,
@@ -167,7 +180,7 @@ impl StepGrid {
             let share = |count: u64| until(count, end) - until(count, start);
 
             let counts = &interval.counts;
-            let failures = counts.with_effect(CauseEffect::Failure).estimated;
+            let failures = errors(counts);
             let unserved = unserved(counts);
             let others = counts.total().estimated.saturating_sub(failures + unserved);
             step.failures += share(failures);
@@ -180,5 +193,26 @@ impl StepGrid {
             step.p99 = latencies.percentile(99);
         }
         step
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn direct_response_is_an_error_only_with_a_5xx() {
+        let mut counts = TrafficCounts::default();
+        for (status, count) in [(503, 2), (404, 3)] {
+            counts
+                .others
+                .entry(OutcomeKey {
+                    cause: Cause::DirectResponse,
+                    status,
+                })
+                .or_default()
+                .estimated = count;
+        }
+        assert_eq!((errors(&counts), unserved(&counts)), (2, 3));
     }
 }

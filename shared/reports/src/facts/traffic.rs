@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use gateway_evidence::incidents::Symptom;
 use gateway_findings::distribution::Distribution;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::{Finding, ReportedObject};
@@ -27,11 +28,30 @@ pub struct RuleProblem {
     pub status: Option<u16>,
     /// Whether nearly all requests to the rule fail. The Route as a whole may still serve.
     pub stops_rule: bool,
+    /// The requests of the history that it affects, if the history shows them.
+    pub symptom: Option<Symptom>,
     /// What is wrong, and how to fix it.
     pub problem: Problem,
 }
 
 impl RuleProblem {
+    /// The backend or policy that many Routes may share as their cause, or else the Route.
+    #[doc(hidden)]
+    pub fn culprit(&self) -> &ReportedObject {
+        &self.root().object
+    }
+
+    /// What the culprit does, if possible without this rule's counts.
+    #[doc(hidden)]
+    pub fn shared_cause(&self) -> &str {
+        &self.root().cause
+    }
+
+    /// The problem of the culprit.
+    pub(crate) fn root(&self) -> &Problem {
+        self.problem.caused_by.as_deref().unwrap_or(&self.problem)
+    }
+
     /// `problem` as one that has no response status and doesn't stop its rule.
     pub(crate) fn new(ir_key: &Arc<str>, rule: usize, problem: Problem, backend: Option<ReportedObject>) -> Self {
         Self {
@@ -40,6 +60,7 @@ impl RuleProblem {
             backend,
             status: None,
             stops_rule: false,
+            symptom: None,
             problem,
         }
     }
@@ -59,6 +80,8 @@ pub(crate) struct ListenerTraffic {
     pub(crate) reaches_routes: bool,
     pub(crate) distributions: Vec<Distribution>,
     pub(crate) problems: Vec<Problem>,
+    /// The settings that keep valid requests from their Route, however few those are.
+    pub(crate) setting_notes: Vec<String>,
 }
 
 /// The findings of each Route.
@@ -89,6 +112,7 @@ impl From<RuleProblem> for RuleFinding {
             backend,
             status,
             stops_rule,
+            symptom: _,
             problem,
         }: RuleProblem,
     ) -> Self {

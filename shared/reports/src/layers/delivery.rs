@@ -16,6 +16,7 @@ use super::{processes, rollout};
 use crate::direct::presence;
 use crate::facts::ExplainContext;
 use crate::facts::provenance::{GeneratedResources, Provenance};
+use crate::root_cause::blame_fleet;
 
 /// The types whose acknowledgement matters here.
 const TYPES: [ResourceType; 5] = [
@@ -61,6 +62,14 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
             (Err(reason), _) | (_, Err(reason)) => return context.undecided_layer(LayerName::Delivery, &reason),
         };
         state.add_fleet(context, subject, ir_key, generated, proxies, table);
+        let rejections = state.nacks.iter_mut().map(|nack| &mut nack.problem);
+        blame_fleet(
+            context,
+            subject,
+            ir_key,
+            generated,
+            rejections.chain(&mut state.problems),
+        );
     }
     state.into_layer()
 }

@@ -11,6 +11,7 @@ use gateway_xds::{FAILED_CLOSED, FAILED_OPEN, XdsProblem, plain_name};
 use super::delivery::why_unpublished;
 use crate::facts::ExplainContext;
 use crate::facts::provenance::{GeneratedResources, Provenance};
+use crate::root_cause::blame_fleet;
 
 /// The snapshot layer for the resources generated from `subject`.
 pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> LayerResult {
@@ -18,6 +19,7 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
     let mut summaries = Vec::new();
     for (ir_key, generated) in provenance {
         problems.extend(unpublished_snapshot(context, ir_key, subject));
+        blame_fleet(context, subject, ir_key, generated, &mut problems);
         problems.extend(unbuilt_parts(context, ir_key, generated, subject));
         let table = match context.table(ir_key) {
             Ok(table) => table,

@@ -315,6 +315,6 @@ impl<'a> FailedHandshake<'a> {
 
     fn other_failure(&self) -> Problem {
         self.problem(format!("the TLS handshake with {} fails", self.backend_name))
-            .fix("read the backend's log; Envoy's own error is in the evidence")
+            .fix("read the backend's log; `kubectl gateway logs` has Envoy's own error")
     }
 }

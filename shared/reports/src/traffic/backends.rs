@@ -1,5 +1,7 @@
 //! Problems for requests that fail at a backend: its own errors, connections, protocols and health.
 
+use std::collections::BTreeSet;
+
 use gateway_api::raw_object::RawKind;
 use gateway_evidence::cause::Cause;
 use gateway_evidence::requests::{EndpointProbe, OutcomeGroup, RequestOutcome};
@@ -14,15 +16,14 @@ use gateway_resources::ServiceOwner;
 use gateway_translate::decision::RouteKind;
 use serde_json::{Value, json};
 
+use super::causes::details::Detail;
 use super::rule::{RuleBackend, ServedRule, Setting, addresses};
 use super::{backend_tls, stages};
 use crate::facts::{ExplainContext, value_at};
+use crate::root_cause::with_culprit;
 
 /// The advice for a reason of Envoy's that no table has.
 pub(super) const READ_PROXY_LOG: &str = "read the proxy's log: kubectl gateway logs";
-
-/// Parts of the response code details of the resets that a backend causes.
-const BACKEND_RESET_REASONS: [&str; 4] = ["connection_termination", "remote_re", "protocol_error", "http2."];
 
 /// A problem that says what the backend `does`. It is on the backend, or on the Route if the requests failed at
 /// several.
@@ -76,6 +77,14 @@ pub(super) fn pods(context: &ExplainContext<'_>, backend: &ReportedObject, endpo
         }
     }
     pods
+}
+
+/// The endpoints that `responses` were sent to, in a stable order. The history may have none.
+pub(super) fn describe_endpoints(responses: &OutcomeGroup) -> String {
+    if responses.endpoints.is_empty() {
+        return "the endpoints".to_owned();
+    }
+    list(BTreeSet::from_iter(&responses.endpoints), "and")
 }
 
 /// The IP address in `10.1.0.4:8080` or `[fd00::4]:8080`.
@@ -138,7 +147,7 @@ pub(super) fn connect_failure(
         backend,
         responses,
     );
-    if !is_connect_timeout(&responses.outcome) {
+    if !Detail::ConnectTimeout.is_in(&responses.outcome) {
         return problem;
     }
     let timeout = match rule.setting(RawKind::BackendTrafficPolicy, "spec.timeout.tcp.connectTimeout") {
@@ -146,10 +155,6 @@ pub(super) fn connect_failure(
         None => "10s, the default".to_owned(),
     };
     problem.fact("connect timeout", timeout)
-}
-
-fn is_connect_timeout(outcome: &RequestOutcome) -> bool {
-    outcome.details.contains("connection_timeout")
 }
 
 /// Why a connection to a backend failed.
@@ -165,7 +170,7 @@ impl ConnectFailure {
     fn of(outcome: &RequestOutcome) -> Self {
         let reason = outcome.reason.to_lowercase().replace(' ', "_");
         let mentions = |parts: &[&str]| parts.iter().any(|part| reason.contains(part));
-        if is_connect_timeout(outcome) || mentions(&["timed_out", "timeout"]) {
+        if Detail::ConnectTimeout.is_in(outcome) || mentions(&["timed_out", "timeout"]) {
             Self::TimedOut
         } else if mentions(&["connection_refused"]) {
             Self::Refused
@@ -187,6 +192,16 @@ impl ConnectFailure {
         }
     }
 
+    /// The same for the backend as a whole.
+    const fn summary(self) -> &'static str {
+        match self {
+            Self::Refused => "refuses connections",
+            Self::TimedOut => "doesn't respond to connections",
+            Self::NoRoute => "can't be reached",
+            Self::Unknown => "accepts no connections",
+        }
+    }
+
     fn advice(self, endpoints: &str) -> String {
         match self {
             Self::Refused => format!("start the application at {endpoints}"),
@@ -196,7 +211,7 @@ impl ConnectFailure {
             Self::NoRoute => format!(
                 "check that a pod or host still has {endpoints}, and that routes and firewalls let the proxies reach it"
             ),
-            Self::Unknown => READ_PROXY_LOG.to_owned(),
+            Self::Unknown => format!("check that the application listens at {endpoints}, and {READ_PROXY_LOG}"),
         }
     }
 }
@@ -210,7 +225,7 @@ pub(super) fn unreachable(
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
 ) -> Problem {
-    let endpoints = list(&responses.endpoints, "and");
+    let endpoints = describe_endpoints(responses);
     let failure = ConnectFailure::of(&responses.outcome);
     let does = failure.describe(&endpoints, &responses.outcome);
     let advice = failure.advice(&endpoints);
@@ -224,6 +239,7 @@ pub(super) fn unreachable(
 
     let object = &backend.object;
     let mut problem = catalogue::NO_CONNECTION.problem(object.clone(), format!("{object} {does}"));
+    problem = with_culprit(problem, object, format!("{object} {}", failure.summary()));
     if failure != ConnectFailure::Unknown
         && let Some((path, name)) = dns_name(backend)
     {
@@ -365,8 +381,8 @@ pub(super) fn reset(
     is_partial: bool,
 ) -> Problem {
     let outcome = &responses.outcome;
-    let is_known = BACKEND_RESET_REASONS.iter().any(|part| outcome.details.contains(part));
-    if !is_known && !is_protocol_error(outcome) && !outcome.details.is_empty() {
+    let is_known = Detail::BackendReset.is_in(outcome);
+    if !is_known && !Detail::ProtocolError.is_in(outcome) && !outcome.details.is_empty() {
         let does = format!("gets requests that end with a reset: {}", outcome.details);
         return backend_problem(catalogue::BACKEND_RESETS, rule, backend, &does).fix(READ_PROXY_LOG);
     }
@@ -378,7 +394,7 @@ pub(super) fn reset(
     let problem = with_log(problem, rule.context, responses);
 
     // A few clean resets are most likely of reused connections that the backend has just closed.
-    if is_partial && !is_protocol_error(outcome) && !outcome.is_cut() && !outcome.is_upgrade {
+    if is_partial && !Detail::ProtocolError.is_in(outcome) && !outcome.is_cut() && !outcome.is_upgrade {
         return problem.fixes(retry_on_reset(rule)).fix(
             "if it closes idle or long-used connections, set `timeout.http.connectionIdleTimeout` or \
              `circuitBreaker.maxRequestsPerConnection` of a BackendTrafficPolicy below its limits",
@@ -408,18 +424,13 @@ pub(super) fn reset(
         .fix(use_http2.by_hand())
 }
 
-/// Whether Envoy couldn't parse the backend's response.
-fn is_protocol_error(outcome: &RequestOutcome) -> bool {
-    outcome.flags.contains("UPE")
-}
-
 /// What a backend does that resets requests with this `outcome`. `speaks_http1` is what a probe has found.
 fn describe_reset(outcome: &RequestOutcome, speaks_http1: bool, gets_http2: bool) -> &'static str {
     if outcome.is_cut() {
         "closes the connection before its response is complete"
-    } else if outcome.details.contains("remote_re") {
+    } else if Detail::StreamReset.is_in(outcome) {
         "resets the stream without a response"
-    } else if !is_protocol_error(outcome) {
+    } else if !Detail::ProtocolError.is_in(outcome) {
         "closes the connection without a response"
     } else if !speaks_http1 {
         "doesn't respond with valid HTTP"
@@ -499,9 +510,10 @@ pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting],
 
     let definition = catalogue::NO_HEALTHY_ENDPOINT;
     let names = list(backends.iter().map(|backend| backend.object.to_string()), "and");
-    if has_only_unready_endpoints(settings) {
-        let problem = definition.problem(rule.subject(), format!("no endpoint of {names} is ready"));
-        problem.fix(format!("check why no pod of {names} is ready"))
+    let problem = if has_only_unready_endpoints(settings) {
+        definition
+            .problem(rule.subject(), format!("no endpoint of {names} is ready"))
+            .fix(format!("check why no pod of {names} is ready"))
     } else if let Some(check) = active_check {
         failed_health_check(rule, settings, check, &names)
     } else if let Some(check) = passive_check {
@@ -515,6 +527,13 @@ pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting],
         definition
             .problem(rule.subject(), format!("Envoy has no endpoint for {names}"))
             .fix(definition.fix)
+    };
+    match backends.as_slice() {
+        [only] => {
+            let cause = problem.cause.clone();
+            with_culprit(problem, &only.object, cause)
+        }
+        _ => problem,
     }
 }
 

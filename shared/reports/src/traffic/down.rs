@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gateway_evidence::cause::Cause;
-use gateway_evidence::live::AdminFacts;
+use gateway_evidence::live::{AdminFacts, EndpointFailure};
 use gateway_evidence::requests::{RuleId, RuleRequests, TrafficHealth};
 use gateway_findings::problem::Problem;
 use gateway_findings::report::Severity;
@@ -64,6 +64,19 @@ pub(super) fn all_admin_facts<'f>(context: &ExplainContext<'f>) -> Vec<(&'f Arc<
 pub(super) fn is_down(admin: &AdminFacts, cluster: &str) -> bool {
     let count = admin.endpoints.get(cluster);
     count.is_some_and(|count| count.healthy <= dead_endpoints(admin, cluster).count())
+}
+
+/// Whether the endpoints of `cluster` accept connections, and have failed too few requests in a row to be down.
+fn has_only_stray_errors(admin: &AdminFacts, cluster: &str) -> bool {
+    const MAX_STRAY_ERRORS: u64 = 2;
+    let mut errors = 0;
+    for endpoint in dead_endpoints(admin, cluster) {
+        let EndpointFailure::Fails { requests } = endpoint.what else {
+            return false;
+        };
+        errors += requests;
+    }
+    errors <= MAX_STRAY_ERRORS
 }
 
 /// The backends of `rule` that are in `cluster`.
@@ -207,7 +220,7 @@ impl RuleAtProxy<'_> {
             let count = self.admin.endpoints.get(&service.cluster).copied().unwrap_or_default();
             // Counters only change with requests, apart from those of a JWKS, which Envoy fetches in the background.
             let is_current = count.healthy == 0
-                || self.recent_requests().is_some()
+                || (self.recent_requests().is_some() && !has_only_stray_errors(self.admin, &service.cluster))
                 || service.cause == Some(Cause::Jwks)
                 || !self.rule.context.has_request_log(self.ir_key);
             if is_current {
@@ -239,6 +252,7 @@ impl RuleAtProxy<'_> {
             problem.severity = Severity::Warning;
         }
         RuleProblem {
+            symptom: None,
             ir_key: Arc::clone(self.ir_key),
             rule: self.rule.index,
             backend: backend.map(|backend| backend.object),

@@ -5,10 +5,11 @@ use gateway_api::kubernetes::quantity::Quantity;
 use gateway_api::raw_object::RawKind::{
     self, BackendTrafficPolicy, ClientTrafficPolicy, EnvoyExtensionPolicy, SecurityPolicy,
 };
+use gateway_evidence::admin::load::ClusterLoad;
 use gateway_evidence::cause::Cause;
 use gateway_evidence::history::TrafficCounts;
-use gateway_evidence::requests::{MIN_STREAK, OutcomeGroup, RequestOutcome, RuleId};
-use gateway_findings::catalogue;
+use gateway_evidence::requests::{MIN_STREAK, OutcomeGroup, RequestOutcome};
+use gateway_findings::catalogue::{self, FindingType};
 use gateway_findings::fix::{self, Fix};
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
@@ -18,6 +19,7 @@ use gateway_translate::decision::RouteKind;
 use serde_json::{Map, Value, json};
 
 use super::backends::READ_PROXY_LOG;
+use super::causes::details::Detail;
 use super::refusals::{filter_setting, logged_reason};
 use super::rule::{ServedRule, Setting};
 
@@ -27,6 +29,10 @@ const REQUEST_TIMEOUT: i64 = 15;
 const CIRCUIT_BREAKER: u64 = 1024;
 /// The limits in `spec.circuitBreaker` that have that default.
 const CIRCUIT_BREAKER_FIELDS: [&str; 3] = ["maxParallelRequests", "maxPendingRequests", "maxConnections"];
+pub(super) const MAX_CONNECTIONS: &str = "spec.circuitBreaker.maxConnections";
+
+pub(super) const MAX_ENDPOINT_CONNECTIONS: &str = "spec.circuitBreaker.perEndpoint.maxConnections";
+
 /// The default of `bodyToExtAuth.maxRequestBytes`.
 const EXT_AUTH_BODY: u64 = 32_768;
 
@@ -75,13 +81,9 @@ pub(super) fn timeout(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutc
 
 /// How long the other requests of `rule` take, if nearly all of them are far from its timeout of `seconds`.
 fn usual_milliseconds(rule: &ServedRule<'_>, seconds: i64) -> Option<u64> {
-    let history = rule.context.live?.history.as_ref()?;
-    let name = RuleId::prefix(&rule.ir.name);
     let mut counts = TrafficCounts::default();
-    for (_, recorded) in history.rules.iter().filter(|(id, _)| *id.rule == *name) {
-        for interval in recorded.intervals() {
-            counts.add(&interval.counts);
-        }
+    for interval in rule.intervals() {
+        counts.add(&interval.counts);
     }
 
     let limit = u64::try_from(seconds).ok()?.saturating_mul(1000);
@@ -123,7 +125,7 @@ pub(super) fn stalled_stream(rule: &ServedRule<'_>, cause: Cause, outcome: &Requ
 pub(super) fn stalled_upload(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Problem {
     let setting = match Cause::timeout_in(&outcome.details) {
         Some(cause) => timeout_setting(rule, cause),
-        None if outcome.details == "request_overall_timeout" => rule.setting(ClientTrafficPolicy, RECEIVED_TIMEOUT),
+        None if Detail::ReceiveTimeout.is_in(outcome) => rule.setting(ClientTrafficPolicy, RECEIVED_TIMEOUT),
         None => None,
     };
     let problem = match setting {
@@ -313,6 +315,41 @@ fn default_circuit_breaker(rule: &ServedRule<'_>) -> Problem {
         .fix(rule.set_in_policy("spec.circuitBreaker", Value::Object(raised)))
 }
 
+/// The problem for requests that are `waiting` because a cluster with this `load` may open no other connection. It is on
+/// the field with the limit, or else on `default_owner`.
+pub(super) fn connection_limit(
+    definition: FindingType,
+    rule: &ServedRule<'_>,
+    load: &ClusterLoad,
+    waiting: &str,
+    default_owner: ReportedObject,
+) -> Problem {
+    let Some(setting) = reached_limit(rule, load) else {
+        let limit = load.max_connections;
+        let cause = format!("{waiting}: circuitBreaker.maxConnections is {limit} (the default)");
+        let raise = rule.set_in_policy(MAX_CONNECTIONS, limit.saturating_mul(4).into());
+        return definition.problem(default_owner, cause).fix(raise);
+    };
+    let field = setting.path.trim_start_matches("spec.");
+    let cause = format!("{waiting}: {field} is {}", setting.value_text());
+    let raised = setting.value.as_u64().unwrap_or_default().saturating_mul(2);
+    definition
+        .problem(setting.object.clone(), cause)
+        .fix(Fix::set(&setting.object, &setting.path, raised.max(CIRCUIT_BREAKER)))
+        .at(setting.path)
+}
+
+/// The field with the limit that makes requests wait; `None` if it has its default.
+fn reached_limit(rule: &ServedRule<'_>, load: &ClusterLoad) -> Option<Setting> {
+    let for_cluster = rule.setting(BackendTrafficPolicy, MAX_CONNECTIONS);
+    let for_endpoint = rule.setting(BackendTrafficPolicy, MAX_ENDPOINT_CONNECTIONS);
+    if load.in_flight >= load.max_connections {
+        for_cluster
+    } else {
+        for_endpoint.or(for_cluster)
+    }
+}
+
 /// The value of a size `limit`, which is a number or a quantity such as `32Ki`.
 fn bytes(limit: &Setting) -> Option<u64> {
     if let Some(number) = limit.value.as_u64() {
@@ -394,13 +431,8 @@ fn is_retry_abandoned(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> bool {
         return false;
     }
 
-    let RequestOutcome {
-        status, flags, details, ..
-    } = outcome;
-    // Envoy sets a flag when the retries are used up, or a circuit breaker stops them.
-    let is_stopped = flags.split(',').any(|flag| matches!(flag, "URX" | "UO"));
-    let is_retriable = details == "via_upstream" && retry.is_triggered_by_status(*status);
-    (is_retriable && !is_stopped) || details == "request_payload_exceeded_retry_buffer_limit"
+    let is_retriable = Detail::FromBackend.is_in(outcome) && retry.is_triggered_by_status(outcome.status);
+    (is_retriable && !Detail::RetriesStopped.is_in(outcome)) || Detail::RetryBufferFull.is_in(outcome)
 }
 
 /// The field that limits what Envoy buffers of a body.
@@ -411,7 +443,7 @@ fn buffer_limit(rule: &ServedRule<'_>) -> Option<Setting> {
 
 /// The problem for a request body, a response body or response headers over a limit.
 pub(super) fn too_large(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Problem {
-    if outcome.details.contains("header") {
+    if Detail::Headers.is_in(outcome) {
         let cause = "the response headers are over Envoy's limit of 80 KiB (60 KiB for HTTP/2) or 100 headers";
         let problem = catalogue::TOO_LARGE.problem(rule.subject(), cause);
         problem.fix("make the backend send smaller headers, such as fewer cookies")
@@ -489,8 +521,7 @@ fn raise_limit(limit: &Setting) -> Fix {
 
 /// A feature that makes Envoy itself respond with an error.
 struct ErrorSource {
-    /// The part of the response code details that shows it.
-    details: &'static str,
+    detail: Detail,
     cause: &'static str,
     /// The kind of policy that configures it, and the field.
     policy: RawKind,
@@ -501,21 +532,21 @@ struct ErrorSource {
 
 const ERROR_SOURCES: [ErrorSource; 3] = [
     ErrorSource {
-        details: "fault_filter",
+        detail: Detail::FaultInjection,
         cause: "fault injection aborts requests",
         policy: BackendTrafficPolicy,
         path: "spec.faultInjection",
         is_deliberate: true,
     },
     ErrorSource {
-        details: "admission_control",
+        detail: Detail::AdmissionControl,
         cause: "admission control rejects requests after errors",
         policy: BackendTrafficPolicy,
         path: "spec.admissionControl",
         is_deliberate: false,
     },
     ErrorSource {
-        details: "wasm",
+        detail: Detail::Wasm,
         cause: "a Wasm module fails or isn't loaded",
         policy: EnvoyExtensionPolicy,
         path: "spec.wasm",
@@ -526,7 +557,7 @@ const ERROR_SOURCES: [ErrorSource; 3] = [
 /// The problem for an error response from Envoy itself, on the policy that causes it if that is known.
 pub(super) fn envoy_error(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Problem {
     for source in &ERROR_SOURCES {
-        if outcome.details.contains(source.details)
+        if source.detail.is_in(outcome)
             && let Some(Setting { object, path, value: _ }) = rule.setting(source.policy, source.path)
         {
             let fix = if source.is_deliberate {

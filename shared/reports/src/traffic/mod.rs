@@ -8,6 +8,7 @@ mod down;
 mod endpoints;
 pub mod events;
 pub(crate) mod history;
+pub mod incidents;
 pub(crate) mod layer4;
 mod limits;
 pub mod listeners;

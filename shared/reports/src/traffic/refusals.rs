@@ -12,12 +12,13 @@ use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 use serde_json::Value;
 
+use super::causes::details::Detail;
 use super::rule::{RuleBackend, ServedRule, Setting};
 use super::stages;
 use crate::facts::list_items;
 
 /// The most client addresses that may all be those of a load balancer.
-const MAX_BALANCER_ADDRESSES: u32 = 4;
+pub(in crate::traffic) const BALANCER_ADDRESSES: u32 = 4;
 const CLIENT_IP_DETECTION: &str = "spec.clientIPDetection";
 const CLIENT_IP_DETECTION_FIX: &str = "only if every client passes a load balancer that sets X-Forwarded-For, set \
     `spec.clientIPDetection.xForwardedFor` in a ClientTrafficPolicy; a client that connects directly can forge the header";
@@ -34,64 +35,67 @@ pub(crate) fn filter_setting(rule: &ServedRule<'_>, field: &str) -> Option<Setti
 pub(super) fn logged_reason(outcome: &RequestOutcome) -> &str {
     let fields = [&outcome.details, &outcome.reason, &outcome.flags];
     let first = fields.into_iter().find(|field| !field.is_empty());
-    first.map_or("no reason is recorded", String::as_str)
+    first.map_or(
+        outcome.cause.map_or("no reason is recorded", stages::cause_label),
+        String::as_str,
+    )
 }
 
 const OIDC_LOGIN_FAILS: &str = "the OIDC login fails";
 
-/// A part of the response code details of a denial, what it means, and the field of the SecurityPolicy that causes it.
-const DENIALS: &[(&str, &str, &str)] = &[
-    ("Jwt_is_missing", "they have no token", "jwt.providers"),
+/// The detail of a denial, what it means, and the field of the SecurityPolicy that causes it.
+const DENIALS: &[(Detail, &str, &str)] = &[
+    (Detail::NoToken, "they have no token", "jwt.providers"),
     (
-        "missing_api_key",
+        Detail::NoApiKey,
         "they have no API key in the places of `extractFrom`",
         "apiKeyAuth.extractFrom",
     ),
+    (Detail::NoPassword, "they have no user and password", "basicAuth"),
     (
-        "no_credential_for_basic_auth",
-        "they have no user and password",
-        "basicAuth",
-    ),
-    (
-        "oauth.missing_credentials",
+        Detail::NoSession,
         "they have no session, and no login completes",
         "oidc",
     ),
     (
-        "issuer",
+        Detail::TokenIssuer,
         "the token's issuer isn't the `issuer` of a provider",
         "jwt.providers",
     ),
     (
-        "Audiences",
+        Detail::TokenAudience,
         "the token's audience isn't among the `audiences` of its provider",
         "jwt.providers",
     ),
-    ("expired", "the token has expired", "jwt.providers"),
-    ("Jwks", "the JWKS has no key for the token", "jwt.providers"),
+    (Detail::TokenExpired, "the token has expired", "jwt.providers"),
+    (Detail::TokenKey, "the JWKS has no key for the token", "jwt.providers"),
     (
-        "jwt_authn",
+        Detail::Jwt,
         "the token can't be verified with the JWKS",
         "jwt.providers",
     ),
     (
-        "rbac",
+        Detail::Authorization,
         "an authorization rule or the default action denies them",
         "authorization",
     ),
-    ("ext_authz", "the external authorization service denies them", "extAuth"),
     (
-        "api_key",
+        Detail::ExtAuth,
+        "the external authorization service denies them",
+        "extAuth",
+    ),
+    (
+        Detail::ApiKey,
         "the API key isn't in the policy's Secrets",
         "apiKeyAuth.credentialRefs",
     ),
     (
-        "basic_auth",
+        Detail::BasicAuth,
         "the user or password isn't in the policy's Secret",
         "basicAuth.users",
     ),
-    ("csrf", "the origin isn't allowed", "csrf"),
-    ("oauth", OIDC_LOGIN_FAILS, "oidc"),
+    (Detail::Csrf, "the origin isn't allowed", "csrf"),
+    (Detail::Oidc, OIDC_LOGIN_FAILS, "oidc"),
 ];
 
 /// Why requests are denied, and the setting that denies them.
@@ -104,7 +108,7 @@ fn denial(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Option<(&'static s
         };
         return Some((why, rule.setting(SecurityPolicy, "spec.oidc")?));
     }
-    if outcome.details.contains("ext_authz")
+    if Detail::ExtAuth.is_in(outcome)
         && let Some(filter) = filter_setting(rule, "externalAuth")
     {
         let why = match rule.setting(SecurityPolicy, "spec.extAuth") {
@@ -114,8 +118,11 @@ fn denial(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Option<(&'static s
         return Some((why, filter));
     }
 
-    for &(part, why, field) in DENIALS {
-        if outcome.details.contains(part)
+    if outcome.details.is_empty() {
+        return likely_denial(rule, outcome.status);
+    }
+    for &(detail, why, field) in DENIALS {
+        if detail.is_in(outcome)
             && let Some(setting) = rule.setting(SecurityPolicy, &format!("spec.{field}"))
         {
             return Some((why, setting));
@@ -123,6 +130,26 @@ fn denial(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Option<(&'static s
     }
 
     None
+}
+
+/// The only setting of `rule` that denies requests with `status`. The history keeps no details.
+fn likely_denial(rule: &ServedRule<'_>, status: u16) -> Option<(&'static str, Setting)> {
+    let (why, fields): (_, &[&str]) = if status == 403 {
+        (
+            "they aren't authorized",
+            &["authorization", "extAuth", "csrf", "jwt.providers"],
+        )
+    } else {
+        (
+            "they have no valid credentials",
+            &["jwt.providers", "apiKeyAuth", "basicAuth", "oidc", "extAuth"],
+        )
+    };
+    let mut settings = fields
+        .iter()
+        .filter_map(|field| rule.setting(SecurityPolicy, &format!("spec.{field}")));
+    let first = settings.next()?;
+    settings.next().is_none().then_some((why, first))
 }
 
 /// The problem for requests that a policy denies; `None` if no policy of the rule is known to.
@@ -134,7 +161,7 @@ pub(super) fn denied(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option<
         .problem(object.clone(), format!("{object} denies requests: {why}"))
         .at(path);
 
-    if outcome.details.contains("Jwt_is_missing")
+    if Detail::NoToken.is_in(outcome)
         && let Some(location) = token_location(rule, &setting)
     {
         problem.cause = format!(
@@ -155,7 +182,8 @@ pub(super) fn denied(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option<
 /// The problem for requests over a rate limit.
 pub(super) fn rate_limited(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option<Problem> {
     let setting = rule.setting(BackendTrafficPolicy, "spec.rateLimit")?;
-    let (scope, counted) = if responses.outcome.details.starts_with("local_") {
+    let has_global = rule.setting(BackendTrafficPolicy, "spec.rateLimit.global").is_some();
+    let (scope, counted) = if Detail::LocalRateLimit.is_in(&responses.outcome) || !has_global {
         ("local", "each proxy counts by itself")
     } else {
         ("global", "all proxies count together")
@@ -207,7 +235,7 @@ fn with_client_address(
     let address = "that of the connection; X-Forwarded-For is ignored without `clientIPDetection`";
     let problem = problem.fact("address", address);
     // Behind a load balancer, all connections come from its few addresses.
-    if responses.clients.count() > MAX_BALANCER_ADDRESSES {
+    if responses.clients.count() > BALANCER_ADDRESSES {
         return problem;
     }
     problem.fix(CLIENT_IP_DETECTION_FIX)
@@ -229,7 +257,7 @@ fn selects_by_address(setting: &Setting) -> bool {
 /// The problem for preflight requests whose response doesn't allow their origin.
 pub(super) fn preflight(rule: &ServedRule<'_>, backend: Option<&RuleBackend<'_>>, outcome: &RequestOutcome) -> Problem {
     // Envoy's CORS filter has responded.
-    if outcome.details == "cors_response"
+    if Detail::CorsResponse.is_in(outcome)
         && let Some(origins) = allowed_origins(rule)
     {
         let why = format!(
@@ -242,7 +270,7 @@ pub(super) fn preflight(rule: &ServedRule<'_>, backend: Option<&RuleBackend<'_>>
     }
 
     // Another filter has responded.
-    if outcome.details != "via_upstream"
+    if !Detail::FromBackend.is_in(outcome)
         && let Some((_, Setting { object, path, value: _ })) = denial(rule, outcome)
     {
         let why = format!("{object} denies CORS preflight requests, which never have credentials");

@@ -1,10 +1,12 @@
 //! One route rule as a proxy serves it: its backends, and the object and field behind each of its settings.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gateway_api::duration::Duration;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{RawId, RawKind};
+use gateway_evidence::history::{Interval, add_intervals};
 use gateway_evidence::requests::{OutcomeGroup, RuleId};
 use gateway_findings::fix::{Fix, flow_yaml};
 use gateway_findings::query::ExplainKind;
@@ -203,6 +205,30 @@ impl<'f> ServedRule<'f> {
     /// The Route.
     pub fn subject(&self) -> ReportedObject {
         self.context.subject(self.route.kind.kind(), &self.route.key)
+    }
+
+    /// The history of its requests in all its fleets, the oldest first.
+    pub(super) fn intervals(&self) -> Vec<Interval> {
+        let Some(history) = self.context.live.and_then(|live| live.history.as_ref()) else {
+            return Vec::new();
+        };
+        let mut fleets = BTreeSet::new();
+        for parent in &self.route.parents {
+            if let ParentOutcome::Ours { ir_key, .. } = &parent.outcome {
+                fleets.insert(ir_key);
+            }
+        }
+        let mut intervals = Vec::new();
+        for ir_key in fleets {
+            let id = RuleId {
+                ir_key: Arc::clone(ir_key),
+                rule: RuleId::prefix(&self.ir.name).into(),
+            };
+            if let Some(recorded) = history.rules.get(&id) {
+                intervals.extend(recorded.intervals());
+            }
+        }
+        add_intervals(&intervals)
     }
 
     /// The path of a field of the rule.

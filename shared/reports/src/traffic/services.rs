@@ -21,6 +21,7 @@ use super::backends;
 use super::rule::{RuleBackend, ServedRule, Setting, addresses};
 use crate::facts::ExplainContext;
 use crate::facts::traffic::PolicyClusters;
+use crate::root_cause::with_culprit;
 
 /// A service that a filter or a mirror calls.
 #[derive(Clone, Debug)]
@@ -179,7 +180,11 @@ impl RuleDependency<'_> {
         let backend = self.backend(rule);
         let name = self.describe(backend.as_ref());
         let fix = format!("make {name} reachable from the Envoy proxies, or correct `{path}` of {object}");
-        let problem = self.consequence(object, &name).at(path).fix(fix);
+        let mut problem = self.consequence(object, &name).at(path).fix(fix);
+        if let Some(backend) = &backend {
+            let cause = problem.cause.clone();
+            problem = with_culprit(problem, &backend.object, cause);
+        }
 
         match backend {
             Some(backend) => match backends::unresolved(&backend) {

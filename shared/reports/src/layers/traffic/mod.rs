@@ -1,5 +1,6 @@
 //! Layer 5: whether Envoy has finished warming, whether it has healthy endpoints, and whether requests succeed.
 
+mod failing_routes;
 mod rate_limits;
 mod requests;
 pub mod service;
@@ -30,7 +31,8 @@ use crate::facts::ExplainContext;
 use crate::facts::index::XdsIndex;
 use crate::facts::provenance::{GeneratedResources, Provenance};
 use crate::facts::suppression::acknowledged_problems;
-use crate::traffic::waiting;
+use crate::root_cause::blame_fleet;
+use crate::traffic::{listeners, waiting};
 
 /// What the proxies of all fleets show about an object's resources.
 #[derive(Default)]
@@ -76,17 +78,25 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
             Err(reason) => return context.undecided_layer(LayerName::Warming, &reason),
         };
         observed.add_fleet(&FleetResources::new(context, subject, ir_key, generated), proxies);
+        blame_fleet(context, subject, ir_key, generated, &mut observed.problems);
     }
     match rate_limits::problems(context, provenance, subject, is_of_one_route(subject)) {
-        Ok(problems) => observed.problems.extend(problems),
+        Ok(mut problems) => {
+            if let Some((ir_key, generated)) = provenance.first_key_value() {
+                blame_fleet(context, subject, ir_key, generated, &mut problems);
+            }
+            observed.problems.extend(problems);
+        }
         Err(reason) => observed.unknown_reasons.push(reason),
     }
-    observed.unknown_reasons.extend(requests::log_gaps(context, provenance));
     observed
         .unknown_reasons
-        .extend(requests::why_inconclusive(context, subject, provenance));
+        .extend(requests::log_gaps(context, subject, provenance));
 
-    let request_problems = requests::problems(context, subject, provenance, !is_of_one_route(subject));
+    let mut request_problems = requests::problems(context, subject, provenance, !is_of_one_route(subject));
+    if !is_of_one_route(subject) {
+        request_problems.extend(failing_routes::problem(context, subject, provenance));
+    }
     let problems = merge_problems(request_problems, std::mem::take(&mut observed.problems));
     let problems = acknowledged_problems(context, subject, problems);
     let mut stages = requests::distributions(context, subject, provenance);
@@ -108,6 +118,9 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
         for note in requests::past_notes(context, subject, provenance, &problems) {
             summary = format!("{summary}; {note}");
         }
+        for note in setting_notes(context, subject, provenance, has_own_counts) {
+            summary = format!("{summary}; {note}");
+        }
         if let Some(why) = observed.unread_processes {
             summary = format!("{summary}; restarts are unknown, because {why}");
         }
@@ -118,6 +131,28 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
         stages,
         ..layer
     }
+}
+
+/// The settings that stop requests at the listeners of `subject`, if they cause no warning. Envoy doesn't know the Route
+/// of those requests, so a Route gets the notes unless it `has_requests`.
+fn setting_notes<'c>(
+    context: &'c ExplainContext<'_>,
+    subject: &ReportedObject,
+    provenance: &Provenance,
+    has_requests: bool,
+) -> Vec<&'c String> {
+    let is_idle_route = subject.kind == "HTTPRoute" && !has_requests;
+    let mut notes = Vec::new();
+    for traffic in listeners::all_traffic(context) {
+        if !traffic.setting_notes.is_empty()
+            && traffic.problems.is_empty()
+            && requests::is_on_generated_port(traffic, provenance)
+            && (is_idle_route || traffic.parents.iter().any(|parent| parent.is_same_object(subject)))
+        {
+            notes.extend(&traffic.setting_notes);
+        }
+    }
+    notes
 }
 
 /// The problems from the request log and from the proxies, the most severe first. The former name the cause, so they
@@ -755,7 +790,7 @@ mod tests {
     }
 
     #[test]
-    fn route_with_a_few_failures_and_no_success_in_a_sampled_log_is_unknown_without_a_problem() {
+    fn route_with_stray_failures_is_unknown_only_if_the_log_has_a_gap() {
         const MANIFESTS: &str = "\
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
@@ -770,7 +805,7 @@ spec: {parentRefs: [{name: edge}], rules: [{}]}
         let outcome = translate(decode::applied("f", &with_class(MANIFESTS)));
         let sources = Sources::default();
         let ir_key: Arc<str> = Arc::from("shop/edge");
-        let layer_with = |succeeded: u64| {
+        let layer_with = |request_gaps: Vec<String>| {
             let failures = OutcomeGroup {
                 outcome: RequestOutcome {
                     status: 500,
@@ -782,9 +817,8 @@ spec: {parentRefs: [{name: edge}], rules: [{}]}
                 ..OutcomeGroup::default()
             };
             let requests = RuleRequests {
-                succeeded,
+                succeeded: 4_000,
                 others: vec![failures],
-                sampling: 10,
                 ..RuleRequests::default()
             };
             let rule = RuleId {
@@ -804,6 +838,7 @@ spec: {parentRefs: [{name: edge}], rules: [{}]}
             let live = LiveEvidence {
                 fleets: BTreeMap::from([(Arc::clone(&ir_key), fleet)]),
                 requests: Some(BTreeMap::from([(rule, requests)])),
+                request_gaps,
                 ..LiveEvidence::default()
             };
             let context = ExplainContext::new(&outcome, &sources, Some(&live));
@@ -812,18 +847,14 @@ spec: {parentRefs: [{name: edge}], rules: [{}]}
             layer(&context, &route, &provenance)
         };
 
-        let unknown = layer_with(0);
+        let unknown = layer_with(vec!["the log is a sample".to_owned()]);
         assert_eq!(
             (unknown.verdict, unknown.problems.len()),
             (Verdict::Unknown, 0),
             "{unknown:?}"
         );
-        assert!(
-            unknown.summary.ends_with("too few successes for spec.rules[0]"),
-            "{unknown:?}"
-        );
-        assert_eq!(layer_with(10).verdict, Verdict::Unknown);
-        assert_eq!(layer_with(1_000).verdict, Verdict::Yes);
+        assert_eq!(unknown.summary, "the log is a sample");
+        assert_eq!(layer_with(Vec::new()).verdict, Verdict::Yes);
     }
 
     #[test]

@@ -4,7 +4,8 @@ use gateway_evidence::requests::OutcomeGroup;
 use gateway_findings::catalogue::{ENVOY_ERROR, NO_SOURCE_PORT};
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
-use gateway_findings::words::list;
+
+use crate::traffic::backends::describe_endpoints;
 
 /// The parts of a transport failure reason which show that the proxy gets no socket at all.
 const NO_SOCKET: [&str; 3] = [
@@ -24,7 +25,7 @@ pub(in crate::traffic) fn proxy_exhausted(route: ReportedObject, responses: &Out
             .fix("raise the proxy's limit of open files, add proxies, or limit the clients' connections");
     }
 
-    let endpoints = list(&responses.endpoints, "and");
+    let endpoints = describe_endpoints(responses);
     let cause = format!("the proxy has no free source port for another connection to {endpoints}");
     let mut problem = NO_SOURCE_PORT.problem(route, cause).fix(
         "let the proxy reuse its connections: use keep-alive or HTTP/2 in the backend, and no low \

@@ -3,11 +3,12 @@
 use gateway_api::raw_object::RawKind::{EnvoyExtensionPolicy, SecurityPolicy};
 use gateway_evidence::cause::Cause;
 use gateway_evidence::login_failure::LoginFailure;
-use gateway_evidence::requests::OutcomeGroup;
+use gateway_evidence::requests::{OutcomeGroup, RequestOutcome};
 use gateway_findings::catalogue::{ALL_DENIED, ENVOY_ERROR};
 use gateway_findings::problem::Problem;
 use gateway_findings::words::list;
 
+use crate::traffic::causes::details::Detail;
 use crate::traffic::rule::{ServedRule, Setting};
 use crate::traffic::stages;
 
@@ -18,33 +19,14 @@ const WITH_OWN_DETAILS: [(&str, &str); 3] = [
     ("spec.dynamicModule", "a dynamic module"),
 ];
 
-/// Parts of the response code details of Envoy's own filters.
-const BUILT_IN: [&str; 14] = [
-    "rbac_",
-    "jwt_authn",
-    "ext_authz",
-    "basic_auth",
-    "api_key",
-    "csrf_",
-    "oauth.",
-    "cors_",
-    "grpc_json",
-    "admission_control",
-    "payload_too_large",
-    "upstream_",
-    "_not_found",
-    // The module didn't load, or it crashed.
-    "wasm_fail_stream",
-];
-
-/// The extensions of `rule` that may have sent a response with these `details`.
-fn senders(rule: &ServedRule<'_>, details: &str) -> Vec<(Setting, &'static str)> {
+/// The extensions of `rule` that may have sent a response with this `outcome`.
+fn senders(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Vec<(Setting, &'static str)> {
     let configured = |(path, name): (&str, &'static str)| Some((rule.setting(EnvoyExtensionPolicy, path)?, name));
-    if details == "lua_response" {
+    if Detail::LuaResponse.is_in(outcome) {
         return configured(("spec.lua", "a Lua script")).into_iter().collect();
     }
-    let is_login = LoginFailure::of(details).is_some() && rule.setting(SecurityPolicy, "spec.oidc").is_some();
-    if is_login || BUILT_IN.iter().any(|part| details.contains(part)) {
+    let is_login = LoginFailure::of(&outcome.details).is_some() && rule.setting(SecurityPolicy, "spec.oidc").is_some();
+    if is_login || Detail::BuiltInFilter.is_in(outcome) {
         return Vec::new();
     }
     WITH_OWN_DETAILS.into_iter().filter_map(configured).collect()
@@ -58,7 +40,7 @@ pub(super) fn refusal(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option
         Cause::Envoy if outcome.status >= 500 => ENVOY_ERROR,
         _ => return None,
     };
-    let senders = senders(rule, &outcome.details);
+    let senders = senders(rule, outcome);
     let (Setting { object, path, value: _ }, _) = senders.first()?;
 
     let names = list(senders.iter().map(|(_, name)| *name), "or");

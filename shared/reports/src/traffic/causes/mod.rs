@@ -1,9 +1,11 @@
 //! The table from the cause of an outcome to its problem. The counts decide elsewhere whether there is one.
 
 mod backend_responses;
+pub(super) mod details;
 mod exhaustion;
 mod extensions;
 mod logins;
+mod waits;
 
 use gateway_api::raw_object::RawKind;
 use gateway_evidence::cause::Cause;
@@ -15,6 +17,7 @@ use gateway_findings::report::ReportedObject;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_xds::request_log::RequestLogLine;
 
+use self::details::Detail;
 pub(super) use self::exhaustion::proxy_exhausted;
 pub(super) use self::logins::login_loop;
 use super::down::{all_admin_facts, endpoint_total, in_cluster, is_down};
@@ -43,11 +46,15 @@ pub(super) fn specific_problem(
     responses: &OutcomeGroup,
     requests: &RuleRequests,
 ) -> Option<Problem> {
-    let problem = match by_cause(rule, backend, responses, requests) {
+    let mut problem = match by_cause(rule, backend, responses, requests) {
         Some(problem) => problem,
         None if responses.failed => limits::envoy_error(rule, &responses.outcome),
         None => return None,
     };
+    if problem.caused_by.is_none() {
+        // Callers add the counts of one rule to the problem itself.
+        problem.caused_by = Some(Box::new(problem.clone()));
+    }
     Some(limits::with_abandoned_retry(problem, rule, responses))
 }
 
@@ -90,19 +97,24 @@ fn by_cause(
             backends::unhealthy(rule, &in_cluster(rule, &outcome.cluster), endpoints)
         }
         Cause::RouteTimeout | Cause::PerTryTimeout | Cause::IdleTimeout | Cause::StreamDuration => {
-            limits::timeout(rule, cause, outcome)
+            waits::blame(limits::timeout(rule, cause, outcome), rule, responses)
         }
         Cause::StalledStream => match Cause::timeout_in(&outcome.details) {
             Some(timeout) => limits::stalled_stream(rule, timeout, outcome),
+            None if outcome.details.is_empty() => return None,
             None => backends::cut_long_response(rule, responses),
         },
         Cause::SlowClient => limits::stalled_upload(rule, outcome),
-        Cause::ClientGaveUp => limits::client_gave_up(rule),
-        Cause::Cancelled if !responses.endpoints.is_empty() => limits::client_gave_up(rule),
+        Cause::ClientGaveUp => waits::blame(limits::client_gave_up(rule), rule, responses),
+        Cause::Cancelled if !responses.endpoints.is_empty() => {
+            waits::blame(limits::client_gave_up(rule), rule, responses)
+        }
         Cause::Overflow => limits::overflow(rule),
         Cause::RequestBody | Cause::Response => limits::too_large(rule, cause, outcome),
-        Cause::RequestHeaders if outcome.details.contains("header") => headers_too_large(rule, outcome)?,
-        Cause::ExtProc if outcome.details.contains("timeout") => services::slow_processor(rule)?,
+        Cause::RequestHeaders if outcome.status == 431 || Detail::Headers.is_in(outcome) => {
+            headers_too_large(rule, outcome)?
+        }
+        Cause::ExtProc if Detail::AnyTimeout.is_in(outcome) => services::slow_processor(rule)?,
         Cause::Jwks | Cause::ExtAuth | Cause::ExtProc | Cause::Oidc => unavailable_service(rule, cause)?,
         Cause::RateLimitService => unavailable_rate_limit_service(rule)?,
         Cause::Anonymous | Cause::Denied => refusals::denied(rule, responses)?,

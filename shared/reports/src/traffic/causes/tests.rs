@@ -1,6 +1,6 @@
 //! The problems for lines that Envoy logs.
 
-use gateway_evidence::history::{RecordedRequest, RuleHistory, TimeSpent, TrafficHistory};
+use gateway_evidence::history::{OutcomeKey, RecordedRequest, RuleHistory, TimeSpent, TrafficHistory};
 use gateway_evidence::live::LiveEvidence;
 use gateway_evidence::requests::{ClientSet, RuleId};
 use gateway_fixtures::{translate, with_class};
@@ -89,15 +89,6 @@ impl Scene {
 
     /// The problem for requests with this status and these flags, and with these details and this reason.
     fn problem(&self, status_and_flags: &str, details_and_reason: &str) -> Problem {
-        let outcome = translate(decode::applied("f", &with_class(&self.manifests())));
-        let sources = Sources::default();
-        let live = LiveEvidence {
-            history: Some(self.history()),
-            ..LiveEvidence::default()
-        };
-        let context = ExplainContext::new(&outcome, &sources, Some(&live));
-        let rule = ServedRule::from_envoy_name(&context, "shop/edge", RULE, None).unwrap();
-
         let text = format!("{status_and_flags} 500 {RULE} {RULE} 10.1.0.1:8080 {details_and_reason}");
         let line = RequestLogLine::parse(&text).unwrap();
         let cause = Cause::of(&line).unwrap();
@@ -108,8 +99,21 @@ impl Scene {
             clients: self.clients,
             ..OutcomeGroup::default()
         };
-        let backend = rule.backend(&responses);
-        problem_for_outcome(&rule, backend.as_ref(), &responses, &RuleRequests::default())
+        self.problem_for(&responses)
+    }
+
+    fn problem_for(&self, responses: &OutcomeGroup) -> Problem {
+        let outcome = translate(decode::applied("f", &with_class(&self.manifests())));
+        let sources = Sources::default();
+        let live = LiveEvidence {
+            history: Some(self.history()),
+            ..LiveEvidence::default()
+        };
+        let context = ExplainContext::new(&outcome, &sources, Some(&live));
+        let rule = ServedRule::from_envoy_name(&context, "shop/edge", RULE, None).unwrap();
+
+        let backend = rule.backend(responses);
+        problem_for_outcome(&rule, backend.as_ref(), responses, &RuleRequests::default())
     }
 }
 
@@ -231,4 +235,36 @@ fn refusal_with_unknown_details_is_on_the_external_processor() {
     let problem = scene.problem("403 -", "blocked_by_waf -");
     assert_eq!(problem.object.kind, "EnvoyExtensionPolicy");
     assert_eq!(problem.path.as_deref(), Some("spec.extProc"));
+}
+
+#[test]
+fn outcome_from_the_history_has_a_cause_and_a_fix_without_details() {
+    let traffic = |spec| Some(("BackendTrafficPolicy", spec));
+    let limit = traffic("rateLimit: {local: {rules: [{limit: {requests: 10, unit: Second}}]}}");
+    let abort = traffic("faultInjection: {abort: {httpStatus: 503}}");
+    let deny = Some(("SecurityPolicy", "authorization: {defaultAction: Deny}"));
+    for (cause, status, policy, words, fix) in [
+        (
+            Cause::Connect,
+            503,
+            None,
+            "shop/cart accepts no connections",
+            "application listens",
+        ),
+        (Cause::RouteTimeout, 504, None, "timeout of 3s", "timeouts.request"),
+        (Cause::Reset, 503, None, "closes the connection", "application's log"),
+        (Cause::RateLimited, 429, limit, "local rate limit of 10", "local.rules"),
+        (Cause::Fault, 503, abort, "fault injection", "faultInjection"),
+        (Cause::Denied, 403, deny, "shop/rules denies", "spec.authorization"),
+    ] {
+        let scene = Scene {
+            policy,
+            ..Scene::default()
+        };
+        let problem = scene.problem_for(&OutcomeGroup::from_key(OutcomeKey { cause, status }));
+        assert!(
+            problem.cause.contains(words) && fixes(&problem).contains(fix),
+            "{problem:?}"
+        );
+    }
 }

@@ -11,7 +11,8 @@ use gateway_api::raw_object::RawKind::ClientTrafficPolicy;
 use gateway_evidence::cause::Cause;
 use gateway_evidence::health::{NEARLY_ALL_PERCENT, is_at_least_percent};
 use gateway_evidence::history::{EventDetail, HistoryEvent, Interval, add_intervals};
-use gateway_evidence::questions::{OutcomeConcern, OutcomeSymptom, Series, is_fixed, judge_outcome};
+use gateway_evidence::judge::Judge;
+use gateway_evidence::questions::{OutcomeConcern, OutcomeSymptom, Series, is_fixed};
 use gateway_evidence::requests::{ListenerId, MIN_STREAK, OutcomeGroup, RuleRequests};
 use gateway_findings::catalogue::{NO_ROUTE_MATCHES, NO_SUCCESS};
 use gateway_findings::problem::Problem;
@@ -23,6 +24,7 @@ use gateway_ir::xds::Xds;
 use gateway_translate::engine::assembly::RouteId;
 
 use self::handshakes::{GatewayListener, listener_names};
+use super::questions::budget;
 use super::{causes, events, history, stages};
 use crate::facts::ExplainContext;
 use crate::facts::traffic::ListenerTraffic;
@@ -44,24 +46,21 @@ struct Arrivals {
     recent: RuleRequests,
     /// Their past; empty without a history.
     intervals: Vec<Interval>,
+    judge: Judge,
 }
 
 impl Arrivals {
     /// Each recent outcome that needs a problem, the most frequent first.
     fn concerns(&self, context: &ExplainContext<'_>) -> Vec<(&OutcomeGroup, OutcomeConcern)> {
         let history = context.live.and_then(|live| live.history.as_ref());
-        let series = Series {
-            intervals: &self.intervals,
-            now: history.map_or(0, |history| history.now / 1000),
-            sampling: self.recent.sampling,
-        };
+        let series = Series::new(&self.intervals, history.map_or(0, |history| history.now / 1000));
         let mut concerns = Vec::new();
         for group in self.recent.judged_outcomes() {
             // Envoy's own error before a Route is chosen has no rule that would report it.
             let concern = if group.failed && self.recent.has_notable_failures() {
                 Some(OutcomeConcern::TURNS_AWAY)
             } else {
-                judge_outcome(group, &self.recent, &[series])
+                self.judge.outcome(group, &self.recent, &[series])
             };
             if let Some(concern) = concern
                 && !concern.spares_usual_clients
@@ -112,9 +111,11 @@ fn count_by_listeners<'f>(context: &ExplainContext<'f>) -> CountsByListeners<'f>
             &mut counts.requests
         };
         arrivals.recent.merge(logged.clone());
-        if let Some(recorded) = context.live.and_then(|live| live.history.as_ref()?.rules.get(id)) {
+        let history = context.live.and_then(|live| live.history.as_ref());
+        if let Some(recorded) = history.and_then(|history| history.rules.get(id)) {
             arrivals.intervals = add_intervals(arrivals.intervals.iter().chain(&recorded.intervals()));
         }
+        arrivals.judge = budget::judge(context, history, id, &[], &arrivals.intervals);
     }
     groups
 }
@@ -184,6 +185,7 @@ fn evaluate(
     let connections = Arrivals {
         recent: with_proxy_headers(context, ir_key, first, &counts.connections.recent),
         intervals: counts.connections.intervals.clone(),
+        judge: counts.connections.judge.clone(),
     };
 
     let judged = JudgedListeners {
@@ -211,6 +213,7 @@ fn evaluate(
         reaches_routes: successes.routed_requests > 0,
         distributions,
         problems,
+        setting_notes: request_headers::setting_notes(&names, &counts.requests.recent),
     })
 }
 

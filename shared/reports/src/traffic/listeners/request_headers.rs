@@ -3,7 +3,7 @@
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawKind::ClientTrafficPolicy;
-use gateway_evidence::requests::RequestOutcome;
+use gateway_evidence::requests::{RequestOutcome, RuleRequests};
 use gateway_findings::catalogue::{NO_SUCCESS, TOO_LARGE};
 use gateway_findings::fix::Fix;
 use gateway_findings::problem::Problem;
@@ -13,6 +13,7 @@ use serde_json::json;
 
 use super::handshakes::{self, GatewayListener};
 use crate::facts::{ExplainContext, value_at};
+use crate::traffic::causes::details::Detail;
 use crate::traffic::limits::{MAY_BE_INTENDED, ONLY_IF_NEEDED};
 use crate::traffic::refusals::logged_reason;
 
@@ -24,8 +25,7 @@ const LIMIT: &str = "spec.headers.maxRequestHeaderLimit";
 
 /// One reason why Envoy rejects a request.
 struct Rejection {
-    /// The parts of the response code details that show it.
-    details: &'static [&'static str],
+    detail: Detail,
     /// What is wrong with the requests.
     why: &'static str,
     /// The field of a ClientTrafficPolicy that decides about them.
@@ -33,69 +33,125 @@ struct Rejection {
     fix: &'static str,
 }
 
-const REJECTIONS: [Rejection; 9] = [
+const ESCAPED_SLASHES: &str = "spec.path.escapedSlashesAction";
+
+/// The only reply before routing that isn't an error.
+const REDIRECT: Rejection = Rejection {
+    detail: Detail::InvalidPath,
+    why: "the path has an escaped slash, and `path.escapedSlashesAction` is UnescapeAndRedirect",
+    path: Some(ESCAPED_SLASHES),
+    fix: "if the backend needs `%2F` or `%5C` in paths, set `spec.path.escapedSlashesAction: KeepUnchanged` in a \
+          ClientTrafficPolicy; a backend that decodes them may then serve paths that another rule protects",
+};
+
+const REJECTIONS: [Rejection; 12] = [
     Rejection {
-        details: &["underscore"],
+        detail: Detail::NoPath,
+        why: "the path is missing, or doesn't begin with a slash",
+        path: None,
+        fix: "make the clients send a path such as `/`",
+    },
+    Rejection {
+        detail: Detail::NoClientAddress,
+        why: "they lack a valid client address in the header that `clientIPDetection` requires",
+        path: Some("spec.clientIPDetection"),
+        fix: "send the requests through the load balancer that sets the header, or correct `spec.clientIPDetection`",
+    },
+    Rejection {
+        detail: Detail::Overload,
+        why: "the proxy is overloaded",
+        path: None,
+        fix: "raise the memory limit of the proxies in the EnvoyProxy, or add proxies",
+    },
+    Rejection {
+        detail: Detail::Underscore,
         why: "a header name has an underscore, which `withUnderscoresAction` doesn't allow",
         path: Some("spec.headers.withUnderscoresAction"),
         fix: "remove the underscores from the header names, or set `spec.headers.withUnderscoresAction` in a \
               ClientTrafficPolicy",
     },
     Rejection {
-        details: &["low_version"],
+        detail: Detail::Http10,
         why: "they use HTTP/1.0",
         path: Some("spec.http1.http10"),
         fix: "use HTTP/1.1, or set `spec.http1.http10` in a ClientTrafficPolicy",
     },
     Rejection {
-        details: &["path_normalization_failed"],
+        detail: Detail::InvalidPath,
         why: "the path has an escaped slash or a fragment, or can't be normalized",
-        path: Some("spec.path.escapedSlashesAction"),
+        path: Some(ESCAPED_SLASHES),
         fix: "remove `%2F`, `%5C` and `#` from the paths, or set `spec.path.escapedSlashesAction` in a \
               ClientTrafficPolicy",
     },
     Rejection {
-        details: &[
-            "request_header_timeout",
-            "stream_idle_timeout",
-            "request_overall_timeout",
-        ],
+        detail: Detail::SlowHeaders,
         why: "their headers don't arrive in time",
         path: Some("spec.timeout.http.requestHeadersReceivedTimeout"),
         fix: "find out why clients send their headers so slowly",
     },
     Rejection {
-        details: &["codec_error"],
+        detail: Detail::InvalidHttp,
         why: "they aren't valid HTTP",
         path: Some("spec.proxyProtocol"),
         fix: "check that clients use a standard method, and escape spaces and non-ASCII characters in URLs. TLS needs \
               an HTTPS listener, and a PROXY header needs `spec.proxyProtocol` in a ClientTrafficPolicy",
     },
     Rejection {
-        details: &["missing_host_header", "invalid_authority"],
+        detail: Detail::InvalidHost,
         why: "the Host header is missing or invalid",
         path: None,
         fix: "make the clients, and the health checks of a load balancer, send a valid Host header",
     },
     Rejection {
-        details: &["invalid_characters", "invalid.header.field", "invalid_header_field"],
+        detail: Detail::InvalidHeader,
         why: "a header has a character or a value that HTTP doesn't allow",
         path: None,
         fix: "make the clients encode their header values, such as cookies",
     },
     Rejection {
-        details: &["content_length", "transfer_encoding"],
+        detail: Detail::InvalidLength,
         why: "Content-Length and Transfer-Encoding are invalid, or contradict each other",
         path: None,
         fix: "make the clients send either Content-Length or `Transfer-Encoding: chunked`",
     },
     Rejection {
-        details: &["https_url_on_plaintext_connection"],
+        detail: Detail::HttpsWithoutTls,
         why: "they name an https URL on a connection without TLS",
         path: None,
         fix: "make the clients connect to an HTTPS listener",
     },
 ];
+
+const fn is_redirect(outcome: &RequestOutcome) -> bool {
+    outcome.status == 307
+}
+
+fn rejection_of(outcome: &RequestOutcome) -> Option<&'static Rejection> {
+    if is_redirect(outcome) {
+        return Some(&REDIRECT);
+    }
+    REJECTIONS.iter().find(|rejection| rejection.detail.is_in(outcome))
+}
+
+/// A note for each setting that keeps some valid `requests` to the listener `name` from their Route.
+pub(super) fn setting_notes(name: &str, requests: &RuleRequests) -> Vec<String> {
+    let mut notes = Vec::new();
+    for group in requests.by_count() {
+        if let Some(Rejection {
+            detail,
+            path: Some(path),
+            ..
+        }) = rejection_of(&group.outcome)
+            && !matches!(detail, Detail::InvalidHttp | Detail::SlowHeaders)
+        {
+            let status = group.outcome.status;
+            notes.push(format!(
+                "some requests to listener {name} got {status} before routing, see `{path}` of ClientTrafficPolicy"
+            ));
+        }
+    }
+    notes
+}
 
 /// The problem for invalid requests with this `outcome` at `listeners`. It is on the ClientTrafficPolicy that decides
 /// about them, or else on the Gateway or ListenerSet.
@@ -107,10 +163,10 @@ pub(in crate::traffic) fn rejected(
     let (_, listener) = listeners.first()?;
     let parent = context.subject(listener.parent.kind.kind(), &listener.parent.key);
     let name = handshakes::listener_names(listeners);
-    let cause = |why: &str| format!("Envoy rejects requests to listener {name} before it chooses a Route: {why}");
+    let verb = if is_redirect(outcome) { "redirects" } else { "rejects" };
+    let cause = |why: &str| format!("Envoy {verb} requests to listener {name} before it chooses a Route: {why}");
 
-    let is_shown = |rejection: &&Rejection| rejection.details.iter().any(|part| outcome.details.contains(part));
-    let Some(rejection) = REJECTIONS.iter().find(is_shown) else {
+    let Some(rejection) = rejection_of(outcome) else {
         let problem = NO_SUCCESS.problem(parent, cause(logged_reason(outcome)));
         return Some(problem.fix("`kubectl gateway logs --failed` for the Gateway shows the requests"));
     };
@@ -139,7 +195,7 @@ pub(crate) fn too_large<'f>(
         .min_by_key(|(kibibytes, _)| *kibibytes)?;
     let gateway_key = gateway.gateway.key();
     let gateway_subject = context.subject_of(ExplainKind::Gateway, &gateway_key);
-    if outcome.details.contains("too_many_headers") {
+    if Detail::TooManyHeaders.is_in(outcome) {
         let problem = TOO_LARGE.problem(
             gateway_subject,
             "the request has more than Envoy's limit of 100 headers",

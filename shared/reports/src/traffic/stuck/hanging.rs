@@ -17,6 +17,7 @@ use gateway_translate::decision::RouteKind;
 
 use super::suspects::{RuleWithPast, SuspectedRules};
 use super::users::{BackendProblem, ClusterUser, Past, describe_backends, only_backend};
+use crate::root_cause::with_culprit;
 use crate::traffic::rule::{ServedRule, addresses};
 
 /// Requests hang if they wait this many times as long as the slowest usually do.
@@ -157,6 +158,13 @@ fn problem(
     } else if open.timeout.is_none() {
         problem = problem.fix(timeout_advice(rule));
     }
+    if let Some(culprit) = &backend {
+        problem = with_culprit(
+            problem,
+            culprit,
+            format!("{culprit} accepts requests and doesn't respond"),
+        );
+    }
     Some((problem, backend))
 }
 
@@ -229,7 +237,7 @@ impl<'p> OpenRequests<'p> {
         } = self.lasting;
         let waiting = self.waiting();
         let is_uploading = has_sent_bytes && sent == 0;
-        if waiting < MIN_WAITING || is_uploading || (self.usual.is_none() && answered > 0) {
+        if waiting < MIN_WAITING || is_uploading || self.may_be_batch() || (self.usual.is_none() && answered > 0) {
             return None;
         }
 
@@ -253,6 +261,21 @@ impl<'p> OpenRequests<'p> {
         (wait >= limit && !is_burst).then_some(waiting)
     }
 
+    /// Whether the requests may have arrived together, as those of a page or a batch job do. Their number then says
+    /// nothing about their age.
+    fn may_be_batch(&self) -> bool {
+        let lasting = self.lasting;
+        let is_draining = lasting.answered >= MIN_WAITING && lasting.answered > lasting.sent.saturating_mul(2);
+        let usually_outlast_readings = self.usual.is_some_and(|usual| usual >= lasting.milliseconds);
+        is_draining || (usually_outlast_readings && self.has_short_timeout())
+    }
+
+    /// Whether requests that hang soon appear as timeouts in the request log.
+    fn has_short_timeout(&self) -> bool {
+        self.timeout
+            .is_some_and(|timeout| timeout <= milliseconds(HttpRoute::DEFAULT_TIMEOUT))
+    }
+
     /// How many wait for response headers.
     fn waiting(&self) -> u64 {
         let lasting = self.lasting;
@@ -264,10 +287,9 @@ impl<'p> OpenRequests<'p> {
         }
     }
 
-    /// Whether it is enough that no request has ended lately. A short timeout soon ends requests that hang.
+    /// Whether it is enough that no request has ended lately.
     fn is_silence_suspect(&self) -> bool {
-        let default = milliseconds(HttpRoute::DEFAULT_TIMEOUT);
-        if self.timeout.is_some_and(|timeout| timeout <= default) {
+        if self.has_short_timeout() {
             return false;
         }
         // A gRPC stream may have no headers until its first message.

@@ -1,18 +1,12 @@
 //! Finds requests that wait in the proxy because a circuit breaker allows no other connection.
 
-use gateway_api::raw_object::RawKind;
 use gateway_evidence::admin::load::ClusterLoad;
 use gateway_evidence::requests::WINDOW_SECONDS;
 use gateway_findings::catalogue;
-use gateway_findings::fix::Fix;
 
 use super::users::{BackendProblem, ClusterUser, Past, describe_backends, only_backend};
-use crate::traffic::rule::{ServedRule, Setting};
+use crate::traffic::limits;
 
-const MAX_CONNECTIONS: &str = "spec.circuitBreaker.maxConnections";
-const MAX_ENDPOINT_CONNECTIONS: &str = "spec.circuitBreaker.perEndpoint.maxConnections";
-/// Envoy's default for `maxConnections`.
-const DEFAULT_LIMIT: u64 = 1024;
 /// The shortest queue that is reported.
 const MIN_QUEUED: u64 = 2;
 /// The shortest mean wait that is reported, in milliseconds.
@@ -48,26 +42,20 @@ pub(super) fn problem(user: &ClusterUser<'_>, load: &ClusterLoad) -> Option<Back
         let cause = format!("{waiting}: its circuitBreaker.maxConnections is {limit}");
         let fix = format!("raise `backendSettings.circuitBreaker.maxConnections` in `{path}` of {owner}");
         definition.problem(owner, cause).at(path).fix(fix)
-    } else if let Some(setting) = reached_limit(rule, load) {
-        let field = setting.path.trim_start_matches("spec.");
-        let cause = format!("{waiting}: {field} is {}", setting.value_text());
-        let raised = setting.value.as_u64().unwrap_or_default().saturating_mul(2);
-        definition
-            .problem(setting.object.clone(), cause)
-            .fix(Fix::set(&setting.object, &setting.path, raised.max(DEFAULT_LIMIT)))
-            .at(setting.path)
     } else {
-        let cause = format!("{waiting}: circuitBreaker.maxConnections is {limit} (the default)");
-        let raise = rule.set_in_policy(MAX_CONNECTIONS, limit.saturating_mul(4).into());
         // The requests of another Route may have taken the connections.
         let backend = if user.shares_cluster() {
             only_backend(&user.backends())
         } else {
             None
         };
-        definition
-            .problem(backend.unwrap_or_else(|| user.subject()), cause)
-            .fix(raise)
+        limits::connection_limit(
+            definition,
+            rule,
+            load,
+            &waiting,
+            backend.unwrap_or_else(|| user.subject()),
+        )
     };
 
     if let Some((queue, backend)) = wait {
@@ -87,15 +75,4 @@ fn recent_wait(past: &Past) -> Option<(u64, u64)> {
     let backend = recent.time.backend.checked_div(requests.estimated)?;
     let matters = requests.logged >= MIN_REQUESTS && queue >= MIN_WAIT && queue.saturating_mul(2) >= backend;
     matters.then_some((queue, backend))
-}
-
-/// The field with the limit that makes requests wait; `None` if it has its default.
-fn reached_limit(rule: &ServedRule<'_>, load: &ClusterLoad) -> Option<Setting> {
-    let for_cluster = rule.setting(RawKind::BackendTrafficPolicy, MAX_CONNECTIONS);
-    let for_endpoint = rule.setting(RawKind::BackendTrafficPolicy, MAX_ENDPOINT_CONNECTIONS);
-    if load.in_flight >= load.max_connections {
-        for_cluster
-    } else {
-        for_endpoint.or(for_cluster)
-    }
 }

@@ -295,3 +295,15 @@ fn standby_without_a_preferred_backend_in_its_cluster_is_no_problem() {
     let found = problems_of(MANIFESTS, admin, RuleHistory::default());
     assert!(found.is_empty(), "{found:?}");
 }
+
+#[test]
+fn batch_that_drains_and_visit_to_a_slow_route_do_not_hang() {
+    let manifests = MANIFESTS.replace("request: 0s", "request: 15s");
+    for (load, past) in [
+        (waiting(90, 0, 10), steady(in_backend(50), 0)),
+        (waiting(6, 0, 0), steady(in_backend(900), 9)),
+    ] {
+        let found = problems(&manifests, load, past);
+        assert!(found.is_empty(), "{found:?}");
+    }
+}

@@ -1,0 +1,196 @@
+//! A status list with the cause of each row, so that a table has one line for one cause.
+
+#[cfg(test)]
+mod tests;
+#[cfg(test)]
+mod traffic_tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::{LayerName, ReportedObject};
+use gateway_findings::words::{count, list};
+use serde::{Deserialize, Serialize};
+
+use crate::facts::ExplainContext;
+use crate::filter::Filter;
+use crate::root_cause::{CauseId, RowCause};
+use crate::status::{self, ObjectState, StatusList, StatusRow};
+
+/// The object and the parent of a row.
+type RowId<'r> = (&'r ReportedObject, &'r str);
+
+/// A status list and its causes. Its JSON is also a valid [`StatusList`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct GroupedStatus {
+    /// A row for each object.
+    #[serde(flatten)]
+    pub list: StatusList,
+    /// An agent of an earlier release sends none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    causes: Vec<RowCause>,
+}
+
+impl From<StatusList> for GroupedStatus {
+    fn from(list: StatusList) -> Self {
+        Self {
+            list,
+            causes: Vec::new(),
+        }
+    }
+}
+
+impl GroupedStatus {
+    /// The status of the objects that match `filter`.
+    pub fn new(context: &ExplainContext<'_>, filter: &Filter) -> Self {
+        let (list, causes) = status::list_and_causes(context, filter);
+        Self { list, causes }
+    }
+
+    /// Drops the causes of rows that were removed from the list.
+    pub fn forget_removed_rows(&mut self) {
+        let rows = by_id(&self.list.items);
+        self.causes
+            .retain(|cause| rows.contains_key(&(&cause.object, cause.parent.as_str())));
+    }
+
+    /// Lets `change` edit the rows. A row keeps its cause, in its new words, unless it gets another code.
+    pub fn amend(&mut self, change: impl FnOnce(&mut Vec<StatusRow>)) {
+        let original = self.list.items.clone();
+        change(&mut self.list.items);
+        let old_rows = by_id(&original);
+        let new_rows = by_id(&self.list.items);
+        self.causes.retain_mut(|cause| {
+            let id = (&cause.object, cause.parent.as_str());
+            let (Some(old), Some(new)) = (old_rows.get(&id), new_rows.get(&id)) else {
+                return false;
+            };
+            if old != new {
+                cause.why.clone_from(&new.why);
+            }
+            old.code == new.code
+        });
+    }
+
+    /// The lines of a table for the `selected` rows of the list. Several Routes with one cause become one line on its
+    /// culprit. Any other row with a shared cause refers to the line that has it.
+    pub fn lines(&self, selected: &[&StatusRow]) -> Vec<StatusRow> {
+        let causes: BTreeMap<RowId<'_>, &RowCause> = self
+            .causes
+            .iter()
+            .map(|cause| ((&cause.object, cause.parent.as_str()), cause))
+            .collect();
+        let mut groups: BTreeMap<&CauseId, CauseGroup<'_>> = BTreeMap::new();
+        for row in &self.list.items {
+            if let Some(cause) = causes.get(&row_id(row)) {
+                groups
+                    .entry(&cause.id)
+                    .or_insert_with(|| CauseGroup::new(row, cause))
+                    .add(row, cause);
+            }
+        }
+
+        let mut lines = Vec::new();
+        let mut printed = BTreeSet::new();
+        for &row in selected {
+            let Some(group) = causes.get(&row_id(row)).and_then(|cause| groups.get(&cause.id)) else {
+                lines.push(row.clone());
+                continue;
+            };
+            let explaining = group.explaining_object();
+            if group.is_one_line() && (is_route(row) || row.object == *explaining) {
+                if printed.insert(&group.cause.id) {
+                    lines.push(group.line());
+                }
+            } else if row.object == *explaining {
+                lines.push(row.clone());
+            } else {
+                lines.push(StatusRow {
+                    why: format!("same as {explaining}"),
+                    ..row.clone()
+                });
+            }
+        }
+        lines
+    }
+}
+
+/// The rows that have one cause.
+struct CauseGroup<'r> {
+    /// The cause as the culprit's row has it, or else the worst row.
+    cause: &'r RowCause,
+    worst: &'r StatusRow,
+    of_culprit: Option<&'r StatusRow>,
+    /// The worst row of each Route other than the culprit.
+    routes: BTreeMap<&'r ReportedObject, &'r StatusRow>,
+}
+
+impl<'r> CauseGroup<'r> {
+    const fn new(worst: &'r StatusRow, cause: &'r RowCause) -> Self {
+        Self {
+            cause,
+            worst,
+            of_culprit: None,
+            routes: BTreeMap::new(),
+        }
+    }
+
+    /// Adds `row`, which is no worse than those before it.
+    fn add(&mut self, row: &'r StatusRow, cause: &'r RowCause) {
+        if row.object == cause.id.culprit {
+            self.of_culprit = Some(row);
+            self.cause = cause;
+        } else if is_route(row) {
+            self.routes.entry(&row.object).or_insert(row);
+        }
+    }
+
+    fn is_one_line(&self) -> bool {
+        self.routes.len() > 1 && self.worst.state <= ObjectState::Unknown
+    }
+
+    /// The object whose line has the cause.
+    fn explaining_object(&self) -> &'r ReportedObject {
+        if self.is_one_line() {
+            return &self.cause.id.culprit;
+        }
+        match self.routes.keys().next() {
+            Some(only) if self.routes.len() == 1 && !self.of_culprit.is_some_and(is_route) => only,
+            _ => &self.of_culprit.unwrap_or(self.worst).object,
+        }
+    }
+
+    /// `Service shop/db refuses connections; 40 Routes fail: shop/a, …`, as a row of the culprit.
+    fn line(&self) -> StatusRow {
+        let fails = |row: &StatusRow| {
+            row.state == ObjectState::Broken && matches!(row.layer, Some(LayerName::Ir | LayerName::Warming))
+        };
+        let routes = count(self.routes.len(), "Route");
+        let effect = match self.routes.values().filter(|row| fails(row)).count() {
+            0 => format!("{routes} are affected"),
+            failing if failing == self.routes.len() => format!("{routes} fail"),
+            failing => format!("{routes} are affected ({failing} broken)"),
+        };
+        let names = list(self.routes.keys().map(|route| route.key()), "and");
+        StatusRow {
+            object: self.cause.id.culprit.clone(),
+            parent: self.of_culprit.map(|row| row.parent.clone()).unwrap_or_default(),
+            state: self.worst.state,
+            layer: self.worst.layer,
+            why: format!("{}; {effect}: {names}", self.cause.why),
+            code: Some(self.cause.id.code.clone()),
+        }
+    }
+}
+
+fn row_id(row: &StatusRow) -> RowId<'_> {
+    (&row.object, &row.parent)
+}
+
+fn by_id(rows: &[StatusRow]) -> BTreeMap<RowId<'_>, &StatusRow> {
+    rows.iter().map(|row| (row_id(row), row)).collect()
+}
+
+fn is_route(row: &StatusRow) -> bool {
+    ExplainKind::parse(&row.object.kind).is_some_and(|kind| kind.route().is_some())
+}

@@ -1,0 +1,149 @@
+//! The problem that tells a Gateway, GatewayClass or ListenerSet why the traffic of its Routes has a problem.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use gateway_findings::catalogue::ROUTES_FAIL;
+use gateway_findings::problem::Problem;
+use gateway_findings::report::{ReportedObject, Severity};
+use gateway_findings::words::{count, list};
+
+use super::requests::is_route_of;
+use crate::facts::ExplainContext;
+use crate::facts::provenance::Provenance;
+use crate::facts::traffic::RuleProblem;
+use crate::root_cause::{CauseId, fleet_owner, with_culprit};
+use crate::traffic::problems::rule_problems;
+
+/// The most causes that are listed as evidence.
+const MAX_CAUSES: usize = 20;
+
+/// The Routes that have one cause.
+struct AffectedRoutes<'p> {
+    /// The problem of the first Route.
+    worst: &'p RuleProblem,
+    /// The worst first.
+    routes: Vec<ReportedObject>,
+    may_name_culprit: bool,
+}
+
+impl AffectedRoutes<'_> {
+    const fn has_shared_culprit(&self) -> bool {
+        self.may_name_culprit && self.routes.len() > 1
+    }
+
+    fn names(&self) -> String {
+        list(self.routes.iter().map(ReportedObject::to_string), "and")
+    }
+
+    /// `Service shop/db refuses connections (40 Routes)`, or the name of a single Route.
+    fn summary(&self) -> String {
+        if self.has_shared_culprit() {
+            format!("{} ({})", self.cause(), count(self.routes.len(), "Route"))
+        } else {
+            self.names()
+        }
+    }
+
+    /// The cause, after its object and field if it is in a setting.
+    fn cause(&self) -> String {
+        let root = self.worst.root();
+        match &root.path {
+            _ if !self.may_name_culprit => root.code.title.to_owned(),
+            Some(path) => format!("{path} of {}: {}", root.object, root.cause),
+            None => root.cause.clone(),
+        }
+    }
+
+    fn evidence(&self) -> String {
+        let routes = count(self.routes.len(), "Route");
+        format!("{}; {routes}: {}", self.cause(), self.names())
+    }
+}
+
+/// The problem of `parent`, if the traffic of one of its Routes has one. Routes that the caller may not list are only
+/// counted.
+pub(super) fn problem(
+    context: &ExplainContext<'_>,
+    parent: &ReportedObject,
+    provenance: &Provenance,
+) -> Option<Problem> {
+    let failing = failing_routes(context, parent, provenance);
+    let total = failing.len();
+    if total == 0 {
+        return None;
+    }
+    let mut cause = format!("the traffic of {} has a problem", count(total, "Route"));
+    let groups = visible_by_cause(context, failing);
+    if !groups.is_empty() {
+        cause = format!("{cause}: {}", list(groups.iter().map(AffectedRoutes::summary), "and"));
+    }
+
+    let mut problem = ROUTES_FAIL.problem(parent.clone(), &cause);
+    for group in groups.iter().take(MAX_CAUSES) {
+        problem = problem.fact(group.worst.problem.code.code(), group.evidence());
+    }
+    if groups.len() > MAX_CAUSES {
+        problem = problem.fact("more", "`kubectl gateway status -A` lists all causes");
+    }
+    if let Some(route) = groups.first().and_then(|group| group.routes.first()) {
+        problem = problem.fix(format!("run `{}`", route.explain_command()));
+    }
+
+    if let [only] = groups.as_slice()
+        && only.has_shared_culprit()
+        && only.routes.len() == total
+    {
+        problem.caused_by = Some(Box::new(only.worst.root().clone()));
+    } else if parent.kind == "GatewayClass"
+        && provenance.len() == 1
+        && let Some(owner) = provenance.keys().find_map(|ir_key| fleet_owner(context, ir_key))
+        && context.may_name_object(&owner)
+    {
+        problem = with_culprit(problem, &owner, cause);
+    }
+    Some(problem.fix(ROUTES_FAIL.fix))
+}
+
+/// Each Route of `parent` that has an error or a warning, with its worst one. The errors come first.
+fn failing_routes<'p>(
+    context: &'p ExplainContext<'_>,
+    parent: &ReportedObject,
+    provenance: &Provenance,
+) -> Vec<(ReportedObject, &'p RuleProblem)> {
+    let mut failing = Vec::new();
+    for (route, problems) in rule_problems(context) {
+        let in_fleet = problems.iter().filter(|found| provenance.contains_key(&found.ir_key));
+        if let Some(worst) = in_fleet.min_by_key(|found| found.problem.severity)
+            && worst.problem.severity != Severity::Info
+            && is_route_of(context, route, parent)
+        {
+            failing.push((context.subject(route.kind.kind(), &route.key), worst));
+        }
+    }
+    failing.sort_by_key(|(_, worst)| worst.problem.severity);
+    failing
+}
+
+/// Groups those `failing` Routes that the caller may list. The worst and largest group comes first.
+fn visible_by_cause<'p>(
+    context: &ExplainContext<'_>,
+    failing: Vec<(ReportedObject, &'p RuleProblem)>,
+) -> Vec<AffectedRoutes<'p>> {
+    let mut by_cause = BTreeMap::new();
+    for (route, worst) in failing {
+        if context.may_name_object(&route) {
+            let group = by_cause
+                .entry(CauseId::of(context, &worst.problem))
+                .or_insert_with(|| AffectedRoutes {
+                    worst,
+                    routes: Vec::new(),
+                    may_name_culprit: context.may_name_object(worst.culprit()),
+                });
+            group.routes.push(route);
+        }
+    }
+    let mut groups: Vec<_> = by_cause.into_values().collect();
+    groups.sort_by_key(|group| (group.worst.problem.severity, Reverse(group.routes.len())));
+    groups
+}
