@@ -81,7 +81,7 @@ async fn proxies_go_and_return(scene: &TwoReplicas<'_>) -> anyhow::Result<()> {
         kubectl.run(&[&["uncordon"], nodes.as_slice()].concat()).await?;
         deleted
     };
-    let (gate, deleted) = tokio::join!(scene.expect(1, GATE, "ready prox"), outage);
+    let (gate, deleted) = tokio::join!(scene.expect(1, GATE, "no proxy was ready"), outage);
     deleted?;
     gate?;
     let shown = async || scene.expect(0, TIMELINE, "had none left").await;
