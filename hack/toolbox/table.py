@@ -39,7 +39,7 @@ TOOLS = [
             ),
         ),
         otherwise="sudo ln -s PATH_OF_ENVOY_1.39 /usr/local/bin/envoy-oldest",
-        tests=("e2e .*oldest", "e2e (authorizer_headers|envoy_versions|listener_pairs|log_sampling|log_transport)::"),
+        tests=("e2e .*oldest", "e2e (authorizer_headers|envoy_versions|listener_pairs|log_counts|log_transport)::"),
         variable_name="OLDEST_ENVOY_BINARY",
     ),
     Tool(

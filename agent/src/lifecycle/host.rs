@@ -83,9 +83,6 @@ pub(super) fn desired(
             Some(fleet) if !fleet.listeners.is_empty() && !outcome.translation.keeps_current_config(key) => {
                 let (mut proxy, left_out) = plan(fleet, conventions, xds, drain_timeout);
                 tune(&mut proxy, fleet, tuning);
-                if outcome.config.request_log {
-                    proxy.add_log_layer();
-                }
                 for message in left_out {
                     warn!(ir_key = %key, "{message}");
                 }

@@ -1,14 +1,15 @@
-//! Serves the runtime layer with the sampling rates of a proxy's request log. It differs for each proxy and changes with
-//! the traffic, so it is in no snapshot and not in the ledger.
+//! Serves an empty runtime layer to a proxy whose bootstrap is from an earlier release, which set sampling rates in it.
+//! The proxy then logs every request. The layer is in no snapshot and not in the ledger.
 
 use envoy_types::pb::envoy::service::discovery::v3::{
     DeltaDiscoveryRequest, DeltaDiscoveryResponse, DiscoveryRequest, DiscoveryResponse, Resource,
 };
-use gateway_agent_support::program::waiting::changed;
-use gateway_xds::request_log::{LogWeights, RUNTIME_LAYER};
+use envoy_types::pb::envoy::service::runtime::v3::Runtime;
+use envoy_types::pb::google::protobuf::Struct;
+use gateway_xds::message::encode::pack;
+use gateway_xds::request_log::RUNTIME_LAYER;
 use gateway_xds::table::ResourceType;
 use prost::Message as _;
-use tokio::sync::watch;
 
 use super::protocol::stream::XdsVariant;
 
@@ -69,45 +70,42 @@ pub(crate) fn split_sotw(request: &DiscoveryRequest, has_others: bool) -> SplitR
 
 fn log_rejection(message: Option<String>) {
     if let Some(text) = message {
-        tracing::warn!(text, "Envoy rejected the sampling rates of its request log (NACK)");
+        tracing::warn!(text, "Envoy rejected the runtime layer of its request log (NACK)");
     }
 }
 
 /// The layer of one stream.
-#[derive(Debug, Default)]
-pub(crate) struct LogLayer {
-    /// `None` until the proxy subscribes.
-    weights: Option<watch::Receiver<LogWeights>>,
-    /// `None` before the first response. Each stream gets one, since the proxy may have the rates of another replica.
-    sent: Option<LogWeights>,
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) enum LogLayer {
+    #[default]
+    Unsubscribed,
+    Requested,
+    Sent,
 }
 
 impl LogLayer {
-    /// Follows the weights from `follow`, unless it has subscribed already.
-    pub(crate) fn subscribe(&mut self, follow: impl FnOnce() -> watch::Receiver<LogWeights>) {
-        self.weights.get_or_insert_with(follow);
-    }
-
-    /// Resolves when there may be a new response.
-    pub(crate) async fn changed(&mut self) {
-        match &mut self.weights {
-            Some(weights) => changed(weights).await,
-            None => std::future::pending().await,
+    /// Notes a request that names the layer.
+    pub(crate) fn subscribe(&mut self) {
+        if *self == Self::Unsubscribed {
+            *self = Self::Requested;
         }
     }
 
-    /// The encoded response, if the proxy lacks the current weights.
+    /// The encoded response, if the proxy waits for it.
     pub(crate) fn next_response(&mut self, variant: XdsVariant) -> Option<Vec<u8>> {
-        let weights = self.weights.as_mut()?.borrow_and_update().clone();
-        if self.sent.as_ref() == Some(&weights) {
+        if *self != Self::Requested {
             return None;
         }
-        Some(encode(self.sent.insert(weights), variant))
+        *self = Self::Sent;
+        Some(encode(variant))
     }
 }
 
-fn encode(weights: &LogWeights, variant: XdsVariant) -> Vec<u8> {
-    let layer = weights.runtime_layer();
+fn encode(variant: XdsVariant) -> Vec<u8> {
+    let layer = pack(&Runtime {
+        name: RUNTIME_LAYER.to_owned(),
+        layer: Some(Struct::default()),
+    });
     let version = format!("{:016x}", xxhash_rust::xxh3::xxh3_64(&layer.value));
     let type_url = ResourceType::Runtime.type_url().to_owned();
     match variant {
@@ -141,7 +139,6 @@ fn encode(weights: &LogWeights, variant: XdsVariant) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use gateway_xds::request_log::SamplingClass;
 
     use super::*;
 
@@ -182,18 +179,14 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_gets_the_layer_when_it_subscribes_and_then_only_when_it_changes() {
-        let weights = watch::Sender::new(LogWeights::default());
+    fn a_stream_gets_the_layer_once_when_it_subscribes() {
         let mut layer = LogLayer::default();
         let has_response = |layer: &mut LogLayer| layer.next_response(XdsVariant::Sotw).is_some();
         assert!(!has_response(&mut layer));
 
-        layer.subscribe(|| weights.subscribe());
+        layer.subscribe();
         assert!(has_response(&mut layer));
-        layer.subscribe(|| weights.subscribe());
+        layer.subscribe();
         assert!(!has_response(&mut layer));
-
-        weights.send_modify(|weights| weights.raise(SamplingClass::Success, 20));
-        assert!(has_response(&mut layer));
     }
 }

@@ -109,7 +109,6 @@ impl XdsServer {
             age: options.max_connection_age,
             grace: options.max_connection_age_grace,
             authentication: options.authentication.clone(),
-            request_log: options.request_log.clone(),
             stopping,
         };
         Self { shared, options, stop }

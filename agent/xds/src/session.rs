@@ -10,7 +10,6 @@ use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DiscoveryRequest};
 use gateway_agent_support::program::waiting::{sleep_until, with_jitter};
 use gateway_xds::filter_slots::SLOT_TYPE_URL;
-use gateway_xds::request_log::LogWeights;
 use gateway_xds::table::ResourceType;
 use gateway_xds::{usual_name, with_usual_names};
 use prost::Message as _;
@@ -27,7 +26,6 @@ use super::metrics::XdsMetrics;
 use super::node::NodeIdentity;
 use super::pace::Pacer;
 use super::rate_limit_wait::RateLimitWait;
-use super::request_log::RequestLogReceiver;
 use crate::node::has_slot_filters;
 use crate::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVariant};
 use crate::protocol::wire::ResponseChunks;
@@ -114,8 +112,6 @@ pub(crate) struct SessionContext {
     pub(crate) grace: Duration,
     /// Checks the token of every stream.
     pub(crate) authentication: Option<ProxyAuthenticator>,
-    /// Chooses the sampling rates of the proxies' request logs.
-    pub(crate) request_log: Option<Arc<dyn RequestLogReceiver>>,
     /// Becomes true when the server stops; streams end then.
     pub(crate) stopping: watch::Receiver<bool>,
 }
@@ -197,7 +193,6 @@ async fn run<R: Request>(
                     session.deliver(snapshot);
                 }
             }
-            () = session.log_layer.changed() => {}
             permit = responses.reserve(), if !idle => {
                 // An error means that the proxy is gone.
                 let Ok(permit) = permit else { return Ok(()) };
@@ -256,7 +251,6 @@ struct Session<R> {
     held: Vec<(ResourceType, HeldChange)>,
     /// The types of which the ledger shows a rejection.
     rejecting: BTreeSet<ResourceType>,
-    request_log: Option<Arc<dyn RequestLogReceiver>>,
     log_layer: LogLayer,
     request: std::marker::PhantomData<R>,
 }
@@ -286,7 +280,6 @@ impl<R: Request> Session<R> {
             opened: Instant::now(),
             held: Vec::new(),
             rejecting: BTreeSet::new(),
-            request_log: shared.request_log.clone(),
             log_layer: LogLayer::default(),
             request: std::marker::PhantomData,
         }
@@ -305,11 +298,7 @@ impl<R: Request> Session<R> {
             Some(ResourceType::Runtime) => {
                 let SplitRequest { subscribes, rest } = request.split_runtime(&self.stream);
                 if subscribes {
-                    self.log_layer.subscribe(|| match &self.request_log {
-                        Some(log) => log.follow_weights(&self.node),
-                        // A proxy that still has the layer gets an empty one.
-                        None => watch::channel(LogWeights::default()).1,
-                    });
+                    self.log_layer.subscribe();
                 }
                 if let Some(rest) = rest {
                     self.apply(&rest, ResourceType::Runtime);

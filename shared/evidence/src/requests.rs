@@ -79,7 +79,7 @@ pub struct RequestScope {
 }
 
 /// The connections or the requests at one filter chain of a listener.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ListenerId<'n> {
     /// Whether connections are counted, and not requests.
     pub counts_connections: bool,
@@ -92,6 +92,10 @@ pub struct ListenerId<'n> {
 impl<'n> ListenerId<'n> {
     /// What every name begins with, and no name of a rule.
     pub const PREFIX: &'static str = ":";
+
+    /// The `chain` under which the history has a port's requests that reached a rule and didn't succeed.
+    #[doc(hidden)]
+    pub const ROUTED: &'static str = "(routed)";
 
     /// Its name in a [`RuleId`].
     pub fn name(&self) -> String {
@@ -118,7 +122,7 @@ impl<'n> ListenerId<'n> {
 }
 
 /// The recent requests of one rule, or the connections of a TCP or TLS route or of a listener. Times are milliseconds
-/// before the query. Counts are estimates if the log is sampled, but requests in a row are counted as logged.
+/// before the query.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RuleRequests {
@@ -134,28 +138,29 @@ pub struct RuleRequests {
     pub successes_in_a_row: u64,
     /// How many requests Envoy has rejected without counting them in the statistics of a cluster. It only grows.
     pub rejected: u64,
-    /// How many requests have failed with a status that Envoy's statistics count as a success. It only grows.
+    /// How many requests have failed without a 5xx in Envoy's statistics. It only grows.
     pub failed_below_400: u64,
-    /// How many requests Envoy has answered itself with a status below 400, such as redirects. It only grows.
+    /// How many requests Envoy has answered itself, such as redirects, apart from the `rejected` ones. It only grows.
     pub local_replies: u64,
     /// The rule's part of the statistics of each shared cluster, by the cluster's name. They only grow.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub shared_clusters: BTreeMap<String, Counts>,
-    /// How many requests have failed since `last_success`.
+    /// How many requests have failed since `last_success`, even if they aren't recent.
     pub failures_since_success: u64,
     /// The latest requests, all of which succeeded or all of which didn't.
     pub streak: Streak,
     /// The clients of the requests that succeeded.
     pub clients: ClientSet,
-    /// The most successes that one entry of the fleet's log has stood for lately; 0 or 1 if the log is complete.
+    /// 0 or 1 if the fleet's log is complete. It is higher if the agent has lately refused entries, or got a sample from
+    /// a proxy that an earlier release configured.
     pub sampling: u64,
-    /// The same for failures and 4xx. A flood of them on one Route thins out those of all Routes of its proxy.
+    /// The same. An agent replica of an earlier release sets it for a sample of failures and 4xx.
     pub error_sampling: u64,
     /// How many recent requests got a response from the backend only after a retry.
     pub retried: u64,
     /// The attempts at the endpoints that have failed lately.
     pub endpoints: Vec<EndpointAttempts>,
-    /// The most frequent failure of an outage, if no request has succeeded since, and none is recent.
+    /// The most frequent of the last failures, if no request has succeeded since, and none of them is recent.
     pub outage: Option<OutcomeGroup>,
     /// When the configuration or the endpoints last changed, if it had requests before. Those are still counted.
     pub restarted: Option<u64>,
@@ -325,7 +330,7 @@ pub enum TrafficHealth {
     Degraded,
     /// Nearly all fail.
     Failing,
-    /// The log is a sample with too few entries to show what share of the requests fails.
+    /// The log has too few entries to show what share of the requests fails.
     Unknown,
 }
 
@@ -362,21 +367,13 @@ impl RuleRequests {
 
     /// How many of the last requests failed in a row, as far as that is recorded.
     pub fn failures_in_a_row(&self) -> u64 {
-        // Times are ages, so a smaller one is later.
-        let is_after_success = |failure: &&u64| self.last_success.is_none_or(|success| **failure < success);
-        let listed = self.last_failures.iter().filter(is_after_success).count();
-
-        let mut in_a_row = listed as u64;
-        // Only the last few failures are listed. If all of them came after the success, there may be more.
-        if listed == self.last_failures.len() {
-            in_a_row = in_a_row.max(self.failures_since_success);
-        }
-        in_a_row.min(self.failed())
+        self.failures_after_last_success().min(self.failed())
     }
 
     /// Adds what another agent recorded about the same rule.
     pub fn merge(&mut self, other: Self) {
         let merged_successes_in_a_row = self.successes_in_a_row_with(&other);
+        let merged_failures = self.failures_since(other.last_success) + other.failures_since(self.last_success);
         let Self {
             succeeded,
             others,
@@ -387,7 +384,7 @@ impl RuleRequests {
             failed_below_400,
             local_replies,
             shared_clusters,
-            failures_since_success,
+            failures_since_success: _,
             streak,
             clients,
             sampling,
@@ -401,7 +398,7 @@ impl RuleRequests {
         self.successes_in_a_row = merged_successes_in_a_row;
         self.succeeded += succeeded;
         self.rejected += rejected;
-        self.failures_since_success += failures_since_success;
+        self.failures_since_success = merged_failures;
         self.failed_below_400 += failed_below_400;
         self.retried += retried;
         self.local_replies += local_replies;
@@ -427,6 +424,20 @@ impl RuleRequests {
             self.add_endpoint_attempts(attempts);
         }
         self.merge_outage(outage);
+    }
+
+    /// How many of `failures_since_success` are known to be later than the last success at another agent.
+    fn failures_since(&self, other_success: Option<u64>) -> u64 {
+        let Some(success) = other_success else {
+            return self.failures_since_success;
+        };
+        if self.last_success.is_some_and(|own| own <= success) {
+            return self.failures_since_success;
+        }
+        let listed = self.last_failures.iter().filter(|age| **age < success).count() as u64;
+        let later_groups = self.others.iter().filter(|group| group.failed && group.first < success);
+        let grouped: u64 = later_groups.map(|group| group.count).sum();
+        listed.max(grouped).min(self.failures_since_success)
     }
 
     /// The successes since the last failure that either of two agents recorded.

@@ -7,6 +7,7 @@ use gateway_api::config::Config;
 use gateway_ir::infra::Infra;
 use gateway_xds::LOG_CLUSTER;
 use gateway_xds::message::json::from_json;
+use gateway_xds::request_log::WORKERS_KEY;
 use gateway_xds::table::{Resource, ResourceType};
 use serde_json::{Value, json};
 
@@ -16,7 +17,11 @@ use crate::pod::arguments::default_bootstrap_options;
 use crate::settings::xds_host;
 
 /// The most calls that may be active, and the most that may wait for a connection, for all worker threads together.
+/// It is higher with many workers, since all flush their two logs at the same time.
 const MAX_CALLS: u32 = 128;
+
+/// The workers that are assumed for a pod without `concurrency`. It has one for each core of its node.
+const ASSUMED_POD_WORKERS: u32 = 16;
 
 /// The log's cluster for a fleet. `None` if its EnvoyProxy changes `xds_cluster`, which the log then shares: a copy
 /// could name files or environment variables that some of the fleet's proxies lack, and they would reject it.
@@ -39,8 +44,15 @@ pub fn log_cluster(infra: &Infra, config: &Config) -> Option<Resource> {
         return None;
     }
 
-    let cluster = copy_for_log(default_xds_cluster(&actual_options));
+    let assumed_workers = if config.running_on_host { 1 } else { ASSUMED_POD_WORKERS };
+    let workers = concurrency(infra).unwrap_or(assumed_workers);
+    let cluster = copy_for_log(default_xds_cluster(&actual_options), workers);
     from_json(ResourceType::Cluster, &cluster).ok()
+}
+
+fn concurrency(infra: &Infra) -> Option<u32> {
+    let envoy_proxy = infra.proxy.as_ref()?.config.as_ref()?;
+    u32::try_from(envoy_proxy.spec.concurrency?).ok()
 }
 
 fn default_xds_cluster(options: &BootstrapOptions) -> Value {
@@ -48,11 +60,13 @@ fn default_xds_cluster(options: &BootstrapOptions) -> Value {
 }
 
 /// The xDS `cluster` with the name and the limits of the log's.
-fn copy_for_log(mut cluster: Value) -> Value {
+fn copy_for_log(mut cluster: Value, workers: u32) -> Value {
+    let max_calls = MAX_CALLS.max(workers.saturating_mul(16));
     let overrides = json!({
         "name": LOG_CLUSTER,
         "load_assignment": { "cluster_name": LOG_CLUSTER, "endpoints": cluster.pointer("/load_assignment/endpoints") },
-        "circuit_breakers": { "thresholds": [{ "max_requests": MAX_CALLS, "max_pending_requests": MAX_CALLS }] },
+        "circuit_breakers": { "thresholds": [{ "max_requests": max_calls, "max_pending_requests": max_calls }] },
+        "metadata": { "filter_metadata": { LOG_CLUSTER: { WORKERS_KEY: workers.to_string() } } },
         // Nothing may wait for the agent's DNS name because of the log.
         "wait_for_warm_on_init": false,
     });

@@ -8,6 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use prost::Message as _;
 use xxhash_rust::xxh3::Xxh3;
@@ -21,7 +22,7 @@ use super::message::pb::hcm::{HttpConnectionManager, HttpFilter};
 use super::message::pb::listener::filter::ConfigType;
 use super::message::pb::listener::{Filter, Listener};
 use super::table::{Resource, ResourceType, XdsResources};
-use super::telemetry::request_log::{LogSource, sampled_logs, unlimited_request_logs};
+use super::telemetry::request_log::{connection_log, request_log, short_request_logs};
 
 /// The separator between a route configuration's name and the filter hash. Object names can't contain it.
 const HASH_SEPARATOR: char = '~';
@@ -31,12 +32,8 @@ const HASH_SEPARATOR: char = '~';
 pub(super) struct ListenerAdditions {
     /// More access logs.
     logs: Vec<AccessLog>,
-    /// The same, for a connection manager with a gRPC filter.
-    grpc_logs: Vec<AccessLog>,
-    /// More access logs for the TCP listeners that serve only HTTP and gRPC routes.
-    http_listener_logs: Vec<AccessLog>,
-    /// The same, for a listener with TCP or TLS routes.
-    tcp_listener_logs: Vec<AccessLog>,
+    /// More access logs for the TCP listeners that serve routes.
+    listener_logs: Vec<AccessLog>,
     /// By route configuration: a filter that runs before all others.
     pub(super) first_filters: BTreeMap<String, HttpFilter>,
     /// By route configuration: a filter that runs just before the router.
@@ -45,15 +42,12 @@ pub(super) struct ListenerAdditions {
 
 impl ListenerAdditions {
     /// Adds the access logs that report requests and connections to the agent.
-    pub(super) fn add_request_log(&mut self, is_envoy_outdated: bool, cluster: &str) {
+    pub(super) fn add_request_log(&mut self, is_envoy_outdated: bool, cluster: &str, flush_interval: Duration) {
         if is_envoy_outdated {
-            self.logs.extend(unlimited_request_logs(cluster));
-            self.grpc_logs.clone_from(&self.logs);
+            self.logs.extend(short_request_logs(cluster));
         } else {
-            self.logs = sampled_logs(cluster, LogSource::Requests);
-            self.grpc_logs = sampled_logs(cluster, LogSource::GrpcRequests);
-            self.http_listener_logs = sampled_logs(cluster, LogSource::Connections);
-            self.tcp_listener_logs = sampled_logs(cluster, LogSource::RouteConnections);
+            self.logs.push(request_log(cluster, flush_interval));
+            self.listener_logs.push(connection_log(cluster, flush_interval));
         }
     }
 
@@ -68,22 +62,10 @@ impl ListenerAdditions {
         }
     }
 
-    /// The access logs for a connection manager with these `filters`.
-    fn logs_for(&self, filters: &[HttpFilter]) -> &[AccessLog] {
-        let serves_grpc = filters
-            .iter()
-            .any(|filter| filter.name.starts_with("envoy.filters.http.grpc_"));
-        if serves_grpc { &self.grpc_logs } else { &self.logs }
-    }
-
     /// The access logs for the connections of `listener`.
     fn connection_logs(&self, listener: &Listener, serves_http: bool) -> &[AccessLog] {
-        if listener.udp_listener_config.is_some() {
-            &[]
-        } else if proxies_tcp(listener) {
-            &self.tcp_listener_logs
-        } else if serves_http {
-            &self.http_listener_logs
+        if listener.udp_listener_config.is_none() && (serves_http || proxies_tcp(listener)) {
+            &self.listener_logs
         } else {
             &[]
         }
@@ -223,9 +205,7 @@ fn rename_reference(
     let new = new_name(&rds.route_config_name, &manager, chain_settings);
     let old = std::mem::replace(&mut rds.route_config_name, new.clone());
     manager.route_specifier = Some(RouteSpecifier::Rds(rds));
-    manager
-        .access_log
-        .extend_from_slice(additions.logs_for(&manager.http_filters));
+    manager.access_log.extend_from_slice(&additions.logs);
 
     config.value = encode_edited(&config.value, &manager);
     Some((old, new))

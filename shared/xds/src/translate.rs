@@ -121,7 +121,7 @@ impl DraftXds {
         let mut additions = host_check_filters(ir, strict_route_configs);
         if options.request_log {
             let cluster = log_cluster::add(options, &mut table);
-            additions.add_request_log(options.is_envoy_outdated, cluster);
+            additions.add_request_log(options.is_envoy_outdated, cluster, log_cluster::flush_interval(&table));
         }
         add_filter_hashes(&mut table, &additions);
 

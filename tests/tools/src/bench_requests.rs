@@ -1,6 +1,6 @@
 //! What the request log costs: two proxies side by side, one with the log and one without.
 //!
-//! Both Envoys have one worker thread, share one core and are loaded at the same time, so other work on the machine slows
+//! Both Envoys share one core and are loaded at the same time, so other work on the machine slows
 //! them alike. A process's memory layout also changes its speed, so the measurement is repeated with new processes.
 
 use std::process::{Command, Stdio};
@@ -23,10 +23,12 @@ const LISTENERS: u16 = 200;
 const CONNECTIONS: usize = 16;
 const ROUND: Duration = Duration::from_millis(500);
 const IDLE: Duration = Duration::from_secs(10);
+/// Light traffic is 60 requests a second, on enough connections to reach every worker.
+const LIGHT_PAUSE: Duration = Duration::from_micros(16_667);
+const LIGHT_CONNECTIONS: usize = 200;
 
 /// The default access log is written, but the agent doesn't have to relay it.
 const ENVOY_PROXY: &str = "envoyProxy:
-  concurrency: 1
   telemetry: {accessLog: {settings: [{sinks: [{type: File, file: {path: /dev/null}}]}]}}
 ";
 
@@ -39,6 +41,9 @@ pub(crate) struct Args {
     /// How many rounds of half a second each pair gets for each kind of traffic.
     #[arg(long, default_value_t = 4)]
     rounds: usize,
+    /// The worker threads of each proxy.
+    #[arg(long, default_value_t = 1)]
+    workers: u16,
     /// Disable the log in both proxies, to show the error of the measurement.
     #[arg(long)]
     control: bool,
@@ -53,6 +58,8 @@ enum Part {
     Cpu,
     /// CPU for successful requests only.
     Successes,
+    /// CPU and calls with 60 requests a second.
+    Light,
     /// Memory with many routes.
     Routes,
     /// Memory and idle CPU with many listeners.
@@ -101,6 +108,9 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<()> {
     if wanted(Part::Cpu) || wanted(Part::Successes) {
         cpu(args, backend).await?;
     }
+    if wanted(Part::Light) {
+        light_traffic(args, backend).await?;
+    }
     if wanted(Part::Routes) {
         footprint(
             args,
@@ -136,14 +146,14 @@ async fn cpu(args: &Args, backend: u16) -> anyhow::Result<()> {
     };
     let mut samples: Vec<Vec<Vec<[Sample; 2]>>> = vec![Vec::new(); kinds];
     for pair in 0..args.pairs {
-        let start = |side: u16, is_on: bool| Proxy::start(side, is_on && !args.control, backend, 1, 0);
+        let start = |side: u16, is_on: bool| Proxy::start(args, side, is_on, backend, 1, 0);
         let is_swapped = pair % 2 == 1;
         let first = start(0, !is_swapped).await?;
         let second = start(1, is_swapped).await?;
         first.pin()?;
         second.pin()?;
         for (traffic, samples) in TRAFFIC.into_iter().zip(&mut samples) {
-            // The log is complete until a burst exceeds 2,000 entries.
+            // The first requests open connections and create statistics.
             tokio::try_join!(first.send(traffic, 3_000), second.send(traffic, 3_000))?;
             let mut rounds = Vec::new();
             for _ in 0..args.rounds {
@@ -175,6 +185,19 @@ async fn cpu(args: &Args, backend: u16) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Prints the cost of light traffic, where a worker's batch has few entries.
+async fn light_traffic(args: &Args, backend: u16) -> anyhow::Result<()> {
+    let on = Proxy::start(args, 0, true, backend, 1, 0).await?;
+    let off = Proxy::start(args, 1, false, backend, 1, 0).await?;
+    let (with, without) = tokio::try_join!(on.light_traffic(), off.light_traffic())?;
+    println!("\n{:<40} {:>8} {:>8}", "60 requests a second", "log on", "off");
+    let rows = ["Envoy's CPU, % of a core", "agent's CPU, % of a core", "calls a second"];
+    for ((row, with), without) in rows.iter().zip(with).zip(without) {
+        println!("{row:<40} {with:>8.2} {without:>8.2}");
+    }
+    Ok(())
+}
+
 /// The lowest value, the median and the highest.
 fn spread(values: impl Iterator<Item = f64>) -> [f64; 3] {
     let mut values: Vec<f64> = values.collect();
@@ -186,8 +209,8 @@ fn spread(values: impl Iterator<Item = f64>) -> [f64; 3] {
 
 /// Prints memory and idle CPU.
 async fn footprint(args: &Args, title: &str, backend: u16, routes: usize, listeners: u16) -> anyhow::Result<()> {
-    let on = Proxy::start(0, !args.control, backend, routes, listeners).await?;
-    let off = Proxy::start(1, false, backend, routes, listeners).await?;
+    let on = Proxy::start(args, 0, true, backend, routes, listeners).await?;
+    let off = Proxy::start(args, 1, false, backend, routes, listeners).await?;
     let (with, without) = tokio::try_join!(on.footprint(routes), off.footprint(routes))?;
     println!("\n{title:<40} {:>8} {:>8}  ratio", "log on", "off");
     let rows = [
@@ -213,16 +236,23 @@ struct Proxy {
 
 impl Proxy {
     /// `side` is 0 or 1. The two sides have different ports.
-    async fn start(side: u16, has_log: bool, backend: u16, routes: usize, listeners: u16) -> anyhow::Result<Self> {
+    async fn start(
+        args: &Args,
+        side: u16,
+        has_log: bool,
+        backend: u16,
+        routes: usize,
+        listeners: u16,
+    ) -> anyhow::Result<Self> {
         let first_listener = side * (LISTENERS + 1);
         let port = ports::listener(first_listener);
-        let flags = if has_log {
+        let flags = if has_log && !args.control {
             ""
         } else {
             "runtimeFlags: {disabled: [RequestLog]}\n"
         };
         let program = binary("gateway-agent")?;
-        let settings = format!("{ENVOY_PROXY}{flags}");
+        let settings = format!("{ENVOY_PROXY}  concurrency: {}\n{flags}", args.workers);
         let objects = objects(first_listener, backend, routes, listeners).join("\n---\n");
         let host = StandaloneAgent::start_without_field_search(
             &program.to_string_lossy(),
@@ -306,6 +336,34 @@ impl Proxy {
         clients.join_all().await.into_iter().sum()
     }
 
+    /// Envoy's and the agent's CPU in percent of a core, and the log's calls a second.
+    async fn light_traffic(&self) -> anyhow::Result<[f64; 3]> {
+        let mut streams = Vec::new();
+        for _ in 0..LIGHT_CONNECTIONS {
+            streams.push(TcpStream::connect(loopback(self.port)).await?);
+        }
+        // Each worker first connects to the backend and to the agent.
+        send_in_turn(&mut streams, 2).await?;
+
+        let calls = self.log_calls().await;
+        let envoy = self.envoy.exact_cpu()?;
+        let agent = self.agent.exact_cpu()?;
+        let started = Instant::now();
+        send_in_turn(&mut streams, 6).await?;
+        let seconds = started.elapsed().as_secs_f64();
+        Ok([
+            (self.envoy.exact_cpu()? - envoy) * 100.0 / seconds,
+            (self.agent.exact_cpu()? - agent) * 100.0 / seconds,
+            (self.log_calls().await - calls) / seconds,
+        ])
+    }
+
+    /// A proxy without the log lacks this statistic.
+    async fn log_calls(&self) -> f64 {
+        let name = "cluster.gateway_agent_log.upstream_rq_total";
+        host_admin::stat(&self.host.state(), name).await.unwrap_or_default() as f64
+    }
+
     /// Envoy's heap, resident memory and idle CPU, and the agent's memory, after a request to each route.
     async fn footprint(&self, routes: usize) -> anyhow::Result<[f64; 4]> {
         let mut stream = TcpStream::connect(loopback(self.port)).await?;
@@ -347,6 +405,18 @@ fn objects(first_listener: u16, backend: u16, routes: usize, listeners: u16) -> 
     objects.extend((0..listeners).map(set));
     objects.extend((0..routes).flat_map(|index| [route(index, "v"), service(index), slice(index)]));
     objects
+}
+
+/// Sends light traffic: `turns` requests on each of the `streams`.
+async fn send_in_turn(streams: &mut [TcpStream], turns: usize) -> anyhow::Result<()> {
+    let mut pace = tokio::time::interval(LIGHT_PAUSE);
+    for _ in 0..turns {
+        for stream in &mut *streams {
+            pace.tick().await;
+            exchange(stream, "r0", "200").await?;
+        }
+    }
+    Ok(())
 }
 
 /// Reads up to the end of a message without a body. Returns whether there was one.

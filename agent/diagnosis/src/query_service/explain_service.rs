@@ -30,7 +30,8 @@ use gateway_reports::facts::evidence_scope::{self as concern, ClusterSelection, 
 use gateway_reports::facts::sources::Sources;
 use gateway_reports::facts::visibility::VisibleObjects;
 use gateway_reports::filter::{Filter, LabelTerm};
-use gateway_reports::{explain, proxies, resolve, status};
+use gateway_reports::grouped_status::GroupedStatus;
+use gateway_reports::{explain, proxies, resolve};
 use gateway_trace::live::{LiveProbe, ProbeResult};
 use gateway_trace::report::Trace;
 use gateway_trace::request::Request as TracedRequest;
@@ -354,11 +355,12 @@ impl Agent for ExplainService {
 
         let row_filter = filter.clone();
         let list = self.respond_for(&objects, translated, concern, nameable, move |context| {
-            Ok(status::status(context, &row_filter))
+            Ok(GroupedStatus::new(context, &row_filter))
         });
-        let mut list = list.await?;
-        listing::remove_unreadable(&mut list, &filter, &self.extensions, &requester).await?;
-        Ok(Response::new(StatusResponse { list: json(&list)? }))
+        let mut grouped = list.await?;
+        listing::remove_unreadable(&mut grouped.list, &filter, &self.extensions, &requester).await?;
+        grouped.forget_removed_rows();
+        Ok(Response::new(StatusResponse { list: json(&grouped)? }))
     }
 
     async fn graph(&self, request: Request<GraphRequest>) -> Result<Response<GraphResponse>, Status> {
@@ -522,7 +524,7 @@ impl Agent for ExplainService {
             requester,
             ConnectedRequest {
                 requests_of,
-                wanted_sampling,
+                wanted_sampling: _,
                 awaited_rate_limit_rules,
             },
         ) = self.receive(request).await?;
@@ -530,11 +532,6 @@ impl Agent for ExplainService {
             return Err(Status::permission_denied(
                 "only agents of this control plane are allowed to query connected proxies",
             ));
-        }
-        if let Some(log) = &self.evidence.request_log {
-            log.rates
-                .receive_wishes(&wanted_sampling, std::time::Instant::now())
-                .map_err(|error| Status::invalid_argument(format!("wanted_sampling is invalid: {error}")))?;
         }
         let rate_limits = match &self.evidence.rate_limits {
             Some(status) => status.response_for_peer(&awaited_rate_limit_rules).await,
@@ -555,7 +552,7 @@ impl Agent for ExplainService {
             .evidence
             .traffic_for_peer(&requests_of)
             .await
-            .map_err(|error| Status::invalid_argument(format!("can't parse the scope of the requests: {error}")))?;
+            .map_err(|error| Status::invalid_argument(format!("{error:#}")))?;
         Ok(Response::new(ConnectedResponse {
             proxies,
             requests,

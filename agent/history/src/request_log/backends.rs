@@ -48,8 +48,11 @@ impl<'r> RuleBackends<'r> {
         let address: Option<SocketAddr> = line.endpoint.parse().ok();
         let name = line.endpoint_name;
         let name = name.rsplit_once(':').map_or(name, |(name, _port)| name);
+        // An IPv4 address has one spelling, and comparing is faster than parsing.
+        let (host, _port) = line.endpoint.rsplit_once(':').unwrap_or_default();
         let is_endpoint = |endpoint: &DestinationEndpoint| match address {
             Some(address) if u32::from(address.port()) != endpoint.port => false,
+            Some(SocketAddr::V4(_)) => endpoint.host == name || endpoint.host == host,
             Some(address) => endpoint.host == name || endpoint.host.parse::<IpAddr>() == Ok(address.ip()),
             None => endpoint.path.as_deref() == Some(line.endpoint),
         };

@@ -1,21 +1,21 @@
-//! The traffic of one fleet's rules and listeners: which of them a log entry is counted for.
+//! The traffic of one fleet's rules and listeners.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use gateway_evidence::cause::Cause;
 use gateway_evidence::history::RuleHistory;
-use gateway_evidence::requests::{ListenerId, RecentRequests, RuleId};
+use gateway_evidence::requests::{ListenerId, RecentRequests, RuleId, RuleRequests};
 use gateway_translate::routes::rules::rule_of;
-use gateway_xds::request_log::{ConnectionLine, RequestLogLine, SamplingClass};
+use gateway_xds::request_log::{ConnectionLine, RequestLogLine};
 use gateway_xds::table::ResourceType;
 
+use super::batch::Batch;
 use super::moment::Moment;
 use super::proxy_clock::ProxyClock;
 use super::route_traffic::{CurrentTranslation, RouteTraffic};
-use super::sampling::Sampling;
 use super::tally::FinishedRequest;
-use super::traffic::{IDLE_RETENTION, Traffic, time_spent};
+use super::traffic::{IDLE_RETENTION, Traffic};
+use super::window::WINDOW;
 
 /// The most filter chains of a fleet that are counted, whatever names a proxy sends.
 const MAX_FILTER_CHAINS: usize = 10_000;
@@ -108,8 +108,10 @@ pub(super) struct FleetTraffic {
     routes: BTreeMap<Arc<str>, RouteTraffic>,
     /// By [`ListenerId::name`], or by the empty name if Envoy doesn't log the listener.
     listeners: BTreeMap<Arc<str>, ListenerTraffic>,
-    request_sampling: Sampling,
-    connection_sampling: Sampling,
+    /// When a batch was last refused.
+    pub(super) last_loss: Option<Moment>,
+    /// When a sample last arrived, and its weight.
+    last_sample: Option<(Moment, u32)>,
     /// By the proxy's node ID.
     clocks: HashMap<Arc<str>, ProxyClock>,
     /// When the last entry without a listener arrived.
@@ -124,8 +126,8 @@ impl FleetTraffic {
             ir_key,
             routes: BTreeMap::new(),
             listeners: BTreeMap::new(),
-            request_sampling: Sampling::default(),
-            connection_sampling: Sampling::default(),
+            last_loss: None,
+            last_sample: None,
             clocks: HashMap::new(),
             last_short_entry: None,
             last_route_entry: None,
@@ -145,12 +147,23 @@ impl FleetTraffic {
         };
         let clock = self.update_clock(node_id, newest_end, current.now);
 
+        if weight > 1 {
+            self.last_sample = Some((current.now, weight));
+        }
+
+        let mut batch = Batch::with_capacity(entries.len());
         for (start, entry) in entries {
             let at = clock.convert(entry.end(*start));
             match entry {
-                LogEntry::Request(line) => self.add_request(current, *line, weight, at),
-                LogEntry::Connection(line) => self.add_connection(current, line, weight, at),
+                LogEntry::Request(line) => batch.add_request(line, weight, at),
+                LogEntry::Connection(line) => batch.add_connection(line, weight, at),
             }
+        }
+        for (rule, mut events) in batch.by_rule() {
+            self.add_to_rule(current, rule, &mut events);
+        }
+        for (listener, events) in batch.by_listener() {
+            self.add_to_listener(current, listener, &events);
         }
     }
 
@@ -160,115 +173,12 @@ impl FleetTraffic {
         *clock
     }
 
-    /// Counts a request for its rule, if it has one, and for its listener.
-    fn add_request(&mut self, current: CurrentTranslation<'_>, line: RequestLogLine<'_>, weight: u32, at: Moment) {
-        let cause = Cause::of(&line);
-        let event = FinishedRequest {
-            line,
-            cause,
-            weight,
-            time: time_spent(&line, cause),
-            at,
-        };
-        let is_failure = cause.is_some_and(Cause::is_failure);
-        if (1..400).contains(&line.status) && !is_failure {
-            self.request_sampling.successes.note(weight, at);
-        }
-        if is_failure || line.status >= 400 || !line.flags.is_empty() {
-            self.request_sampling.errors.note(weight, at);
-        }
-        let listener = ListenerId {
-            counts_connections: false,
-            port: line.port,
-            chain: line.chain,
-        };
-
-        // The Envoy route for the Host of another listener has a name, but belongs to no Route.
-        let has_rule = !line.route.is_empty() && cause != Some(Cause::NoRoute);
-        if has_rule {
-            if let Some(index) = rule_of(line.route) {
-                self.add_to_rule(current, index, &event);
-            }
-            // For the listener, a request that reached a rule is a success, whatever its response.
-            let success = FinishedRequest {
-                line: RequestLogLine {
-                    client: line.client,
-                    ..RequestLogLine::default()
-                },
-                cause: None,
-                ..event
-            };
-            self.add_to_listener(current, listener, &success);
-        } else if !matches!(cause, None | Some(Cause::Cancelled)) {
-            // Without a cause, it is a health check that a filter answers.
-            self.add_to_listener(current, listener, &event);
-        }
-    }
-
-    /// Counts a connection for its listener, and for its TCP or TLS route if it got that far.
-    fn add_connection(
-        &mut self,
-        current: CurrentTranslation<'_>,
-        connection: &ConnectionLine<'_>,
-        weight: u32,
-        at: Moment,
-    ) {
-        let line = RequestLogLine {
-            flags: connection.flags,
-            milliseconds: connection.milliseconds,
-            route: connection.chain,
-            client: connection.client,
-            details: connection.details,
-            ..RequestLogLine::default()
-        };
-        if connection.flags.is_empty() {
-            self.connection_sampling.successes.note(weight, at);
-        } else if SamplingClass::FlaggedConnection.weights().contains(&weight) {
-            // Any other weight is that of an HTTP listener, whose connections belong to no Route.
-            self.connection_sampling.errors.note(weight, at);
-        }
-
-        let listener = ListenerId {
-            counts_connections: true,
-            port: connection.port,
-            chain: connection.chain,
-        };
-        let at_listener = FinishedRequest {
-            line: RequestLogLine {
-                reason: connection.downstream_reason,
-                ..line
-            },
-            cause: Cause::at_listener(connection),
-            weight,
-            time: None,
-            at,
-        };
-        self.add_to_listener(current, listener, &at_listener);
-
-        if RuleId::route(connection.chain).is_none_or(|route| route.kind.is_http()) {
+    /// Counts `events` for `rule`, a [`RuleId::prefix`], if its Route is known.
+    fn add_to_rule(&mut self, current: CurrentTranslation<'_>, rule: &str, events: &mut [&FinishedRequest<'_>]) {
+        let Some(id) = RuleId::route(rule) else {
             return;
-        }
-        let at_route = FinishedRequest {
-            line: RequestLogLine {
-                cluster: connection.cluster,
-                endpoint: connection.endpoint,
-                reason: connection.upstream_reason,
-                ..line
-            },
-            cause: Cause::at_route(connection),
-            ..at_listener
         };
-        if at_listener.cause.is_none() || at_route.cause == Some(Cause::Denied) {
-            if at_route.cause.is_some_and(Cause::is_failure) {
-                self.connection_sampling.errors.note(weight, at);
-            }
-            self.add_to_rule(current, 0, &at_route);
-        }
-    }
-
-    /// Counts `event` for the rule with this `index`, if its Route is known.
-    fn add_to_rule(&mut self, current: CurrentTranslation<'_>, index: usize, event: &FinishedRequest<'_>) {
-        let Some(id) = RuleId::route(event.line.route) else {
+        let Some(index) = (if id.kind.is_http() { rule_of(rule) } else { Some(0) }) else {
             return;
         };
         let name = RuleId::of_route(id.kind.kind(), &id.key);
@@ -278,17 +188,17 @@ impl FleetTraffic {
             self.routes.insert(name.as_str().into(), route);
         }
         if let Some(route) = self.routes.get_mut(name.as_str()) {
-            route.add(current, index, event);
+            route.add(current, index, events);
             self.last_route_entry = Some(current.now);
         }
     }
 
-    /// Counts `event` for `listener`, within the limits on the number and the names of listeners.
+    /// Counts `events` for `listener`, within the limits on the number and the names of listeners.
     fn add_to_listener(
         &mut self,
         current: CurrentTranslation<'_>,
         listener: ListenerId<'_>,
-        event: &FinishedRequest<'_>,
+        events: &[&FinishedRequest<'_>],
     ) {
         let name = if listener.port == 0 {
             self.last_short_entry = Some(current.now);
@@ -303,9 +213,14 @@ impl FleetTraffic {
             self.listeners.insert(name.as_str().into(), traffic);
         }
 
-        if let Some(listener) = self.listeners.get_mut(name.as_str()) {
-            listener.sync(&self.ir_key, current);
-            listener.traffic.add(event, None, current.now);
+        if let Some(known) = self.listeners.get_mut(name.as_str()) {
+            known.sync(&self.ir_key, current);
+            if listener.chain == ListenerId::ROUTED {
+                known.traffic.add_failures_without_5xx(events);
+            } else {
+                known.traffic.add_recent(events);
+            }
+            known.traffic.add_to_history(events, None, current.now);
         }
     }
 
@@ -323,7 +238,7 @@ impl FleetTraffic {
     }
 
     /// Whether its proxies send the logs in the short format. Only those have entries that name no listener.
-    pub(super) const fn has_unlimited_log(&self) -> bool {
+    pub(super) const fn has_short_log(&self) -> bool {
         self.last_short_entry.is_some()
     }
 
@@ -340,12 +255,16 @@ impl FleetTraffic {
 
     /// Adds the recent requests of `key` to `found`.
     pub(super) fn read(&mut self, current: CurrentTranslation<'_>, key: &TrafficKey, found: &mut RecentRequests) {
-        let sampling = |counts_connections: bool| {
-            if counts_connections {
-                &self.connection_sampling
-            } else {
-                &self.request_sampling
-            }
+        let sampling = self.sampling(current.now);
+        let mut insert = |rule: &str, requests| {
+            found.insert(
+                rule_id(&self.ir_key, rule),
+                RuleRequests {
+                    sampling,
+                    error_sampling: sampling,
+                    ..requests
+                },
+            );
         };
         match key {
             TrafficKey::Listener(name) => {
@@ -353,66 +272,33 @@ impl FleetTraffic {
                     return;
                 };
                 listener.sync(&self.ir_key, current);
-                let sampling = sampling(listener.counts_connections);
-                if let Some(requests) = listener.traffic.recent(sampling, listener.changed, current.now) {
-                    found.insert(rule_id(&self.ir_key, name), requests);
+                if let Some(requests) = listener.traffic.recent(listener.changed, current.now) {
+                    insert(name, requests);
                 }
             }
             TrafficKey::Route(name) => {
                 let Some(route) = self.routes.get_mut(name) else {
                     return;
                 };
-                for (index, requests) in route.recent(current, sampling(!route.is_http())) {
-                    found.insert(rule_id(&self.ir_key, &rule_name(name, route, index)), requests);
+                for (index, requests) in route.recent(current) {
+                    insert(&rule_name(name, route, index), requests);
                 }
             }
         }
     }
 
     /// Adds the entry that shows that the fleet's proxies report their requests, even if none was for the queried Routes.
-    pub(super) fn read_sampling(&self, now: Moment, found: &mut RecentRequests) {
+    pub(super) fn read_whole_fleet(&self, now: Moment, found: &mut RecentRequests) {
         let whole_fleet = found.entry(rule_id(&self.ir_key, "")).or_default();
-        whole_fleet.sampling = self.request_sampling.successes.weight(now);
+        whole_fleet.sampling = self.sampling(now);
     }
 
-    /// While errors are sampled, notes that in `found` for each rule of `routes` (`None` for all). A rule without any entry
-    /// gets one, since all its requests may have failed.
-    pub(super) fn read_error_sampling(
-        &self,
-        current: CurrentTranslation<'_>,
-        routes: Option<&BTreeSet<String>>,
-        found: &mut RecentRequests,
-    ) {
-        let Some(ir) = current.outcome.translation.xds.get(&self.ir_key) else {
-            return;
-        };
-        let mut note = |name: &str, weight: u64| {
-            let Some(id) = RuleId::route(name) else {
-                return;
-            };
-            let route = RuleId::of_route(id.kind.kind(), &id.key);
-            if routes.is_none_or(|routes| routes.contains(&route)) {
-                let rule = if id.kind.is_http() {
-                    RuleId::prefix(name)
-                } else {
-                    route.as_str()
-                };
-                let requests = found.entry(rule_id(&self.ir_key, rule)).or_default();
-                requests.error_sampling = requests.error_sampling.max(weight);
-            }
-        };
-
-        let request_weight = self.request_sampling.errors.weight(current.now);
-        if request_weight > 1 {
-            for route in ir.http.iter().flat_map(|listener| listener.routes.iter()) {
-                note(&route.name, request_weight);
-            }
-        }
-        let connection_weight = self.connection_sampling.errors.weight(current.now);
-        if connection_weight > 1 {
-            for route in ir.tcp.iter().flat_map(|listener| &listener.routes) {
-                note(&route.name, connection_weight);
-            }
+    /// The value of [`RuleRequests::sampling`].
+    fn sampling(&self, now: Moment) -> u64 {
+        match (self.last_sample, self.last_loss) {
+            (Some((at, weight)), _) if at.plus(WINDOW) > now => weight.into(),
+            (_, Some(at)) if at.plus(WINDOW) > now => 2,
+            _ => 1,
         }
     }
 

@@ -13,7 +13,6 @@ use gateway_translate::engine::assembly::RouteId;
 
 use super::backends::RuleBackends;
 use super::moment::Moment;
-use super::sampling::Sampling;
 use super::tally::FinishedRequest;
 use super::traffic::Traffic;
 
@@ -141,24 +140,42 @@ impl RouteTraffic {
         self.rules = rules;
     }
 
-    /// Counts `event`, whose Envoy route has this `index`, unless the Route has no such rule.
-    pub(super) fn add(&mut self, current: CurrentTranslation<'_>, index: usize, event: &FinishedRequest<'_>) {
+    /// Counts `events`, whose Envoy routes have this `index`, unless the Route has no such rule. It reorders them.
+    pub(super) fn add(&mut self, current: CurrentTranslation<'_>, index: usize, events: &mut [&FinishedRequest<'_>]) {
         self.sync(current);
 
         let with_index = self.rules.iter().position(|rule| rule.index == Some(index));
         let with_earlier_index = self.rules.iter().position(|rule| rule.earlier_index == Some(index));
-        let position = if event.at.minus(event.line.milliseconds) < self.moved {
-            with_earlier_index.or(with_index)
-        } else {
-            with_index.or(with_earlier_index)
+        let moved = self.moved;
+        let position_of = |event: &FinishedRequest<'_>| {
+            if event.at.minus(event.line.milliseconds) < moved {
+                with_earlier_index.or(with_index)
+            } else {
+                with_index.or(with_earlier_index)
+            }
         };
-        let Some(position) = position else {
-            return;
-        };
-        let backend = self.rules.get(position).and_then(|rule| self.backend(rule, event));
+        for run in events.chunk_by_mut(|a, b| position_of(a) == position_of(b)) {
+            if let Some(position) = run.first().and_then(|event| position_of(event)) {
+                self.add_to_rule(position, run, current.now);
+            }
+        }
+    }
+
+    /// Counts `events` for the rule at `position`. It looks up the backend once for all with the same destination.
+    fn add_to_rule(&mut self, position: usize, events: &mut [&FinishedRequest<'_>], now: Moment) {
         if let Some(rule) = self.rules.get_mut(position) {
-            let traffic = rule.traffic.get_or_insert_default();
-            traffic.add(event, backend.as_ref(), current.now);
+            rule.traffic.get_or_insert_default().add_recent(events);
+        }
+
+        events.sort_by_key(|event| event.line.endpoint);
+        for run in events.chunk_by(|a, b| has_same_destination(a, b)) {
+            let (Some(rule), Some(first)) = (self.rules.get(position), run.first()) else {
+                continue;
+            };
+            let backend = self.backend(rule, first);
+            if let Some(traffic) = self.rules.get_mut(position).and_then(|rule| rule.traffic.as_mut()) {
+                traffic.add_to_history(run, backend.as_ref(), now);
+            }
         }
     }
 
@@ -193,17 +210,13 @@ impl RouteTraffic {
     }
 
     /// The recent requests of each present rule, by index.
-    pub(super) fn recent(
-        &mut self,
-        current: CurrentTranslation<'_>,
-        sampling: &Sampling,
-    ) -> Vec<(usize, RuleRequests)> {
+    pub(super) fn recent(&mut self, current: CurrentTranslation<'_>) -> Vec<(usize, RuleRequests)> {
         self.sync(current);
         let mut found = Vec::new();
         for rule in &self.rules {
             if self.fragment.is_some()
                 && let (Some(index), Some(traffic)) = (rule.index, &rule.traffic)
-                && let Some(requests) = traffic.recent(sampling, self.changed, current.now)
+                && let Some(requests) = traffic.recent(self.changed, current.now)
             {
                 found.push((index, requests));
             }
@@ -246,4 +259,12 @@ impl RouteTraffic {
         }
         self.rules.iter().any(|rule| rule.traffic.is_some())
     }
+}
+
+/// Whether two requests of a rule agree in everything that their backend is found by.
+fn has_same_destination(a: &FinishedRequest<'_>, b: &FinishedRequest<'_>) -> bool {
+    a.line.endpoint == b.line.endpoint
+        && a.line.cluster == b.line.cluster
+        && a.line.endpoint_name == b.line.endpoint_name
+        && (a.cause == b.cause || !a.line.endpoint.is_empty())
 }

@@ -9,14 +9,13 @@ use gateway_agent_xds::request_log::RequestLogReceiver;
 use gateway_proto::logs::logs_service_server::{LogsService, LogsServiceServer};
 use gateway_proto::logs::{AnyValue, ExportLogsServiceRequest, ExportLogsServiceResponse, ResourceLogs};
 use gateway_xds::request_log::{
-    CONNECTION_SAMPLE, ConnectionLine, ERRORS, LogWeights, OTHERS, REQUEST_SAMPLE, RequestLogLine, SAMPLE_ONE_IN,
-    SamplingClass, SamplingLogger,
+    CONNECTION_SAMPLE, ConnectionLine, ERRORS, OTHERS, REQUEST_SAMPLE, RequestLogLine, SAMPLE_ONE_IN,
 };
-use tokio::sync::watch;
+use tokio::sync::Mutex;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
-use super::rates::ClassCounts;
+use super::intake_budget::IntakeBudget;
 use super::store::{LogEntry, RequestLog};
 
 /// The largest batch, in bytes. Envoy sends one when it has 128 KiB.
@@ -27,17 +26,20 @@ const BATCH_BYTES: usize = 1 << 20;
 pub struct RequestLogService {
     log: RequestLog,
     authentication: Option<ProxyAuthenticator>,
+    /// Locked while a batch is counted, so that the log occupies at most one thread.
+    budget: Mutex<IntakeBudget>,
 }
 
 impl RequestLogReceiver for RequestLog {
     fn add_service(&self, routes: Routes, authentication: Option<ProxyAuthenticator>) -> Routes {
         let log = self.clone();
-        let server = LogsServiceServer::new(RequestLogService { log, authentication });
+        let budget = Mutex::new(IntakeBudget::new(Instant::now()));
+        let server = LogsServiceServer::new(RequestLogService {
+            log,
+            authentication,
+            budget,
+        });
         routes.add_service(server.max_decoding_message_size(BATCH_BYTES))
-    }
-
-    fn follow_weights(&self, node: &NodeIdentity) -> watch::Receiver<LogWeights> {
-        self.rates.follow(node)
     }
 }
 
@@ -57,94 +59,98 @@ fn attribute<'b>(batch: &'b ResourceLogs, key: &str) -> &'b str {
     string_value(attribute.value.as_ref()).unwrap_or_default()
 }
 
-/// The log that a batch belongs to.
+/// The format of a log's entries.
 #[derive(Clone, Copy, Debug)]
-enum KnownLog {
-    /// One of the loggers between which the agent switches.
-    Switched(SamplingLogger),
-    /// The sample of a listener that an agent of an earlier build configured. That listener's other log is left out,
-    /// since it doesn't show how much is missing from it.
-    RequestSample,
-    /// The same for connections.
-    ConnectionSample,
-    /// [`ERRORS`].
-    Errors,
-    /// [`OTHERS`].
-    Others,
+enum LogFormat {
+    TimedRequests,
+    UntimedRequests,
+    ShortRequests,
+    Connections,
 }
 
-/// An entry, and the classes whose sampling rates it counts towards.
-type ClassifiedEntry<'t> = (LogEntry<'t>, Option<(SamplingClass, Option<SamplingClass>)>);
+/// The log that a batch belongs to.
+#[derive(Clone, Copy, Debug)]
+struct KnownLog {
+    format: LogFormat,
+    /// How many requests or connections an entry stands for. Only listeners from an earlier release send samples.
+    weight: u32,
+    /// Whether another log also has its entries with a response flag and no error status.
+    repeats_flagged: bool,
+}
 
 impl KnownLog {
-    fn named(name: &str) -> Option<Self> {
-        let fixed = [
-            (REQUEST_SAMPLE, Self::RequestSample),
-            (CONNECTION_SAMPLE, Self::ConnectionSample),
-            (ERRORS, Self::Errors),
-            (OTHERS, Self::Others),
-        ];
-        match fixed.into_iter().find(|(stream, _)| stream.name == name) {
-            Some((_, log)) => Some(log),
-            None => SamplingLogger::named(name).map(Self::Switched),
+    const fn new(format: LogFormat, weight: u32, repeats_flagged: bool) -> Self {
+        Self {
+            format,
+            weight,
+            repeats_flagged,
         }
     }
 
-    /// How many requests or connections each entry stands for.
-    const fn weight(self) -> u32 {
-        match self {
-            Self::Switched(logger) => logger.weight,
-            Self::RequestSample | Self::ConnectionSample => SAMPLE_ONE_IN,
-            Self::Errors | Self::Others => 1,
+    fn named(name: &str) -> Option<Self> {
+        let fixed = [
+            (
+                REQUEST_SAMPLE,
+                Self::new(LogFormat::UntimedRequests, SAMPLE_ONE_IN, false),
+            ),
+            (
+                CONNECTION_SAMPLE,
+                Self::new(LogFormat::Connections, SAMPLE_ONE_IN, false),
+            ),
+            (ERRORS, Self::new(LogFormat::ShortRequests, 1, false)),
+            (OTHERS, Self::new(LogFormat::ShortRequests, 1, true)),
+        ];
+        if let Some((_, log)) = fixed.into_iter().find(|(stream, _)| stream.name == name) {
+            return Some(log);
+        }
+
+        let (source, rate) = name.strip_prefix("gateway-agent/")?.split_once('/')?;
+        let format = match source {
+            "requests" | "grpc-requests" => LogFormat::TimedRequests,
+            "route-connections" | "http-connections" => LogFormat::Connections,
+            _ => return None,
+        };
+        match rate {
+            "1" | "100" => Some(Self::new(format, rate.parse().ok()?, false)),
+            "20" | "250" => Some(Self::new(format, rate.parse().ok()?, true)),
+            "flagged-50" => Some(Self::new(format, 50, false)),
+            _ => None,
         }
     }
 
     /// Parses an entry; `None` if it is malformed or is counted in another log.
-    fn parse(self, text: &str) -> Option<ClassifiedEntry<'_>> {
-        match self {
-            Self::Switched(logger) if logger.source.has_requests() => {
-                let line = RequestLogLine::parse_timed(text)?;
-                let classes = logger.classes_of_request(&line)?;
-                Some((LogEntry::Request(line), Some(classes)))
-            }
-            Self::Switched(logger) => {
-                let line = ConnectionLine::parse(text)?;
-                let classes = logger.classes_of_connection(&line)?;
-                Some((LogEntry::Connection(line), Some(classes)))
-            }
-            Self::RequestSample => Some((LogEntry::Request(RequestLogLine::parse_full(text)?), None)),
-            Self::ConnectionSample => Some((LogEntry::Connection(ConnectionLine::parse(text)?), None)),
-            Self::Errors => Some((LogEntry::Request(RequestLogLine::parse(text)?), None)),
-            Self::Others => {
-                // A response with a flag is also in the log of errors, and is counted there.
-                let line = RequestLogLine::parse(text)?;
-                line.flags.is_empty().then_some((LogEntry::Request(line), None))
-            }
+    fn parse(self, text: &str) -> Option<LogEntry<'_>> {
+        let entry = match self.format {
+            LogFormat::TimedRequests => LogEntry::Request(RequestLogLine::parse_timed(text)?),
+            LogFormat::UntimedRequests => LogEntry::Request(RequestLogLine::parse_full(text)?),
+            LogFormat::ShortRequests => LogEntry::Request(RequestLogLine::parse(text)?),
+            LogFormat::Connections => LogEntry::Connection(ConnectionLine::parse(text)?),
+        };
+        let is_flagged = match &entry {
+            LogEntry::Request(line) => line.status < 400 && !line.flags.is_empty(),
+            LogEntry::Connection(line) => !line.flags.is_empty(),
+        };
+        if is_flagged && self.repeats_flagged {
+            None
+        } else {
+            Some(entry)
         }
     }
 }
 
-/// The entries of a batch of `log`, each with its start in nanoseconds, and the traffic that they stand for.
-fn parse_entries(batch: &ResourceLogs, log: KnownLog) -> (Vec<(u64, LogEntry<'_>)>, ClassCounts) {
+fn entry_count(batch: &ResourceLogs) -> usize {
+    batch.scope_logs.iter().map(|scope| scope.log_records.len()).sum()
+}
+
+/// The entries of a batch of `log`, each with its start in nanoseconds.
+fn parse_entries(batch: &ResourceLogs, log: KnownLog) -> Vec<(u64, LogEntry<'_>)> {
     let mut entries = Vec::new();
-    let mut counts = ClassCounts::new();
-    let mut count = |class| {
-        let sum: &mut u32 = counts.entry(class).or_default();
-        *sum = sum.saturating_add(log.weight());
-    };
     for record in batch.scope_logs.iter().flat_map(|scope| &scope.log_records) {
-        let Some((entry, classes)) = string_value(record.body.as_ref()).and_then(|text| log.parse(text)) else {
-            continue;
-        };
-        entries.push((record.time_unix_nano, entry));
-        if let Some((class, flagged_class)) = classes {
-            count(class);
-            if let Some(flagged_class) = flagged_class {
-                count(flagged_class);
-            }
+        if let Some(entry) = string_value(record.body.as_ref()).and_then(|text| log.parse(text)) {
+            entries.push((record.time_unix_nano, entry));
         }
     }
-    (entries, counts)
+    entries
 }
 
 #[tonic::async_trait]
@@ -166,10 +172,16 @@ impl LogsService for RequestLogService {
             let Some(log) = KnownLog::named(attribute(batch, "log_name")) else {
                 continue;
             };
+            let mut budget = self.budget.lock().await;
             let now = Instant::now();
-            let (entries, counts) = parse_entries(batch, log);
-            self.log.rates.record(&node, &counts, now);
-            self.log.record(&node, &entries, log.weight(), now);
+            if !budget.admits(entry_count(batch), now) {
+                self.log.record_loss(&node.ir_key, now);
+                return Err(Status::resource_exhausted(
+                    "the agent gets more log entries than it can count",
+                ));
+            }
+            self.log.record(&node, &parse_entries(batch, log), log.weight, now);
+            budget.charge(now, now.elapsed());
         }
         Ok(Response::new(ExportLogsServiceResponse {}))
     }
@@ -177,20 +189,22 @@ impl LogsService for RequestLogService {
 
 #[cfg(test)]
 mod tests {
-    use gateway_xds::request_log::COMPLETE_REQUESTS;
+    use gateway_xds::request_log::{COMPLETE_CONNECTIONS, COMPLETE_REQUESTS};
 
     use super::*;
 
     #[test]
     fn a_log_has_the_weight_of_its_name_and_the_rate_limited_logs_of_an_earlier_build_have_none() {
-        let weight = |name| KnownLog::named(name).map(KnownLog::weight);
+        let weight = |name| KnownLog::named(name).map(|log| log.weight);
         let known = [
             COMPLETE_REQUESTS.name,
+            COMPLETE_CONNECTIONS.name,
+            "gateway-agent/grpc-requests/flagged-50",
             "gateway-agent/http-connections/1",
             "gateway-agent/requests/20",
             REQUEST_SAMPLE.name,
         ];
-        assert_eq!(known.map(weight), [1, 1, 20, 250].map(Some));
+        assert_eq!(known.map(weight), [1, 1, 50, 1, 20, 250].map(Some));
         assert_eq!(
             ["gateway-agent/requests", "gateway-agent/connections"].map(weight),
             [None, None]

@@ -8,14 +8,12 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::Object as _;
 use gateway_evidence::history::{EventDetail, FORMAT, HISTORY_SECONDS, HistoryEvent};
 use gateway_evidence::requests::{RecentRequests, RequestScope, RuleId};
-use gateway_xds::request_log::{COMPLETE_REQUESTS, OTHERS};
+use gateway_xds::request_log::{COMPLETE_REQUESTS, OTHERS, flush_interval};
 
 pub use super::fleet_traffic::LogEntry;
 use super::fleet_traffic::{FleetTraffic, TrafficKey};
 use super::moment::Moment;
-use super::rates::LogRates;
 use super::replica_history::ReplicaHistory;
-use super::roster::Departures;
 use super::route_traffic::CurrentTranslation;
 use crate::changes::{ChangeLog, reported_object};
 use crate::journal::{Journal, milliseconds};
@@ -28,6 +26,8 @@ const MAX_RESTARTS: usize = 1_000;
 const SWEEP_INTERVAL: u64 = 10 * 1000;
 /// The time that a batch of lines may take from Envoy's buffer to the store.
 const TRANSIT: Duration = Duration::from_millis(40);
+/// The longest time that a query waits for Envoy's buffers. Later entries are left to the next query.
+const MAX_FLUSH_WAIT: Duration = Duration::from_millis(800);
 
 /// The most Routes and listeners that are read before their fleet is unlocked for the log's intake.
 const READS_PER_LOCK: usize = 32;
@@ -41,8 +41,6 @@ pub struct RequestLog {
     /// The changes of objects, and the clock.
     changes: ChangeLog,
     restarts: Arc<Mutex<Restarts>>,
-    /// The sampling rates of the proxies' logs.
-    pub rates: LogRates,
 }
 
 /// By their time on the system clock, and their proxy.
@@ -80,6 +78,16 @@ fn read_in_steps(
     }
 }
 
+/// A sentence if the log of a fleet in `requests` has been incomplete lately.
+pub fn log_gap(requests: &RecentRequests) -> Option<String> {
+    let is_incomplete = requests
+        .values()
+        .any(|rule| rule.sampling > 1 || rule.error_sampling > 1);
+    is_incomplete.then(|| {
+        "the request log is incomplete, so failures may be missing: an agent replica is overloaded or of an earlier release".to_owned()
+    })
+}
+
 impl RequestLog {
     /// An empty store for the Routes of `latest`.
     pub fn new(latest: LatestTranslation, journal: Journal) -> Self {
@@ -88,7 +96,6 @@ impl RequestLog {
             latest,
             changes: journal.changes,
             restarts: Arc::default(),
-            rates: LogRates::default(),
         }
     }
 
@@ -147,15 +154,24 @@ impl RequestLog {
 
     /// Waits for the entries that the proxies of `scope` still buffer.
     pub async fn flush(&self, scope: &RequestScope) {
-        if scope.fleets.is_empty() {
-            return;
+        if let Some(delay) = scope.fleets.iter().map(|ir_key| self.buffer_delay(ir_key)).max() {
+            tokio::time::sleep(delay.min(MAX_FLUSH_WAIT) + TRANSIT).await;
         }
-        let delay = if scope.fleets.iter().any(|ir_key| self.has_unlimited_log(ir_key)) {
-            OTHERS.delay
-        } else {
-            COMPLETE_REQUESTS.delay
-        };
-        tokio::time::sleep(delay + TRANSIT).await;
+    }
+
+    /// Notes that a batch of the fleet `ir_key` was refused.
+    pub(super) fn record_loss(&self, ir_key: &Arc<str>, now: Instant) {
+        let latest = self.latest.borrow().clone();
+        if latest.is_some_and(|translated| translated.outcome.translation.fleets.contains_key(ir_key)) {
+            lock(&self.find_or_add_fleet(ir_key)).last_loss = Some(self.moment(now));
+        }
+    }
+
+    /// How long before `now` a batch of the fleets of `scope` was last refused.
+    pub fn last_loss(&self, scope: &RequestScope, now: Instant) -> Option<Duration> {
+        let fleets = scope.fleets.iter().filter_map(|ir_key| self.find_fleet(ir_key));
+        let last = fleets.filter_map(|traffic| lock(&traffic).last_loss).max()?;
+        Some(Duration::from_millis(last.age_at(self.moment(now))))
     }
 
     /// For how long no log entry of any Route has arrived at `now`; `None` if there is none.
@@ -174,8 +190,7 @@ impl RequestLog {
         let current = self.current(&translated, self.moment(asked));
         for traffic in scope.fleets.iter().filter_map(|ir_key| self.find_fleet(ir_key)) {
             read_in_steps(&traffic, scope, |fleet, key| fleet.read(current, key, &mut found));
-            lock(&traffic).read_sampling(current.now, &mut found);
-            lock(&traffic).read_error_sampling(current, scope.routes.as_ref(), &mut found);
+            lock(&traffic).read_whole_fleet(current.now, &mut found);
         }
         found
     }
@@ -195,14 +210,12 @@ impl RequestLog {
         }
         let mut part = ReplicaHistory {
             format: FORMAT,
-            replica: String::new(),
-            departures: Departures::new(),
             silence: self.silence(now),
             started: self.changes.clock.started_at,
             now: self.changes.clock.read(now),
             rules,
             changes: self.changes.read(scope, now),
-            restarts: Vec::new(),
+            ..ReplicaHistory::default()
         };
         // The clocks differ after the system clock was set, or the host was suspended.
         part.align(milliseconds(system_now));
@@ -259,9 +272,19 @@ impl RequestLog {
         Arc::clone(entry.or_insert_with(|| Arc::new(Mutex::new(FleetTraffic::new(Arc::clone(ir_key))))))
     }
 
-    fn has_unlimited_log(&self, ir_key: &str) -> bool {
-        self.find_fleet(ir_key)
-            .is_some_and(|traffic| lock(&traffic).has_unlimited_log())
+    /// The longest time that the proxies of a fleet buffer an entry.
+    fn buffer_delay(&self, ir_key: &str) -> Duration {
+        if self
+            .find_fleet(ir_key)
+            .is_some_and(|traffic| lock(&traffic).has_short_log())
+        {
+            return OTHERS.delay;
+        }
+        let latest = self.latest.borrow();
+        let snapshot = latest
+            .as_ref()
+            .and_then(|translated| translated.outcome.snapshots.get(ir_key));
+        snapshot.map_or(COMPLETE_REQUESTS.delay, |snapshot| flush_interval(&snapshot.table))
     }
 
     fn current<'t>(&self, translated: &'t PublishedTranslation, now: Moment) -> CurrentTranslation<'t> {
@@ -494,7 +517,11 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
 
     /// The status of the outage that is all that is left of `requests`.
     fn past_outage(requests: &RuleRequests) -> Option<u16> {
-        assert_eq!((requests.total(), requests.health()), (0, TrafficHealth::Fine));
+        let health = match requests.outage {
+            Some(_) => TrafficHealth::Failing,
+            None => TrafficHealth::Fine,
+        };
+        assert_eq!((requests.total(), requests.health()), (0, health));
         requests.outage.as_ref().map(|outage| outage.outcome.status)
     }
 
@@ -538,31 +565,49 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
     }
 
     #[test]
-    fn a_rule_without_a_logged_success_is_sampled_while_its_fleet_is() {
-        let fixture = Fixture::new();
-        fixture.record_line(
-            FLEET,
-            "200 - 0 httproute/shop/busy/rule/0/match/0/* c 10.0.0.2:80 via_upstream -",
-            1,
-            250,
-            1,
-        );
-        fixture.record(1, 500, 2);
-        assert_eq!([2, 100].map(|second| fixture.read(second).sampling), [250, 250]);
-        fixture.record(1, 500, 101);
-        assert_eq!(fixture.read(101).sampling, 1);
+    fn a_sample_or_a_refused_batch_is_a_gap_for_30_seconds_and_only_in_its_fleet() {
+        let fixture = Fixture::with_other_fleet();
+        let has_gap = |second| log_gap(&fixture.log.read(&scope(), fixture.at(second))).is_some();
+        let error = "503 - 0 httproute/shop/busy/rule/0/match/0/* c 10.0.0.2:80 via_upstream -";
+        fixture.record_line(FLEET, error, 1, 250, 1);
+        assert_eq!([30, 31].map(has_gap), [true, false]);
+
+        fixture.log.record_loss(&OTHER_FLEET.into(), fixture.at(40));
+        assert!(!has_gap(41));
+        fixture.log.record_loss(&FLEET.into(), fixture.at(50));
+        assert_eq!([79, 80].map(has_gap), [true, false]);
     }
 
     #[test]
-    fn a_rule_without_an_entry_is_unknown_until_30_seconds_after_a_flood_of_errors_on_another_route() {
-        for status in [404, 503] {
-            let fixture = Fixture::new();
-            let error = format!("{status} - 0 httproute/shop/busy/rule/0/match/0/* c 10.0.0.2:80 via_upstream -");
-            fixture.record_line(FLEET, &error, 1, 250, 1);
-            assert_eq!(fixture.read(2).health(), TrafficHealth::Unknown, "{status}");
-            fixture.record(1, 200, 40);
-            assert_eq!(fixture.read(40).health(), TrafficHealth::Fine, "{status}");
+    fn mixed_batches_that_arrive_out_of_order_are_counted_for_their_endpoints_and_intervals() {
+        let fixture = Fixture::with(&with_services("10.0.0.1"));
+        let node = NodeIdentity {
+            id: "envoy".into(),
+            ir_key: FLEET.into(),
+            envoy: None,
+        };
+        let texts = [(200, "10.0.0.1"), (500, "10.0.1.1")]
+            .map(|(status, host)| format!("{status} - 0 {RULE}/match/0/* {RULE} {host}:80 via_upstream -"));
+        for _worker in 0..64 {
+            let mut entries = Vec::new();
+            for second in [3, 4, 4, 5] {
+                for text in &texts {
+                    entries.push((
+                        second * 1_000_000_000,
+                        LogEntry::Request(RequestLogLine::parse(text).unwrap()),
+                    ));
+                }
+            }
+            fixture.log.record(&node, &entries, 1, fixture.at(5));
         }
+
+        let history = fixture.history(6);
+        let (_, rule) = history.rules.iter().find(|(id, _)| &*id.rule == RULE).unwrap();
+        let intervals = rule.series().into_iter().flat_map(|series| series.intervals);
+        let counts: Vec<_> = intervals
+            .map(|interval| (interval.counts.succeeded.estimated, interval.counts.total().estimated))
+            .collect();
+        assert_eq!(counts, [(192, 192), (64, 64), (0, 192), (0, 64)]);
     }
 
     #[test]

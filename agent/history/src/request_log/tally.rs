@@ -1,16 +1,14 @@
 //! The recent requests of one rule or listener, in constant space.
 //!
-//! Windows count each entry with its weight, and streaks count entries.
-//!
 //! The window ends with the last request, so that a verdict doesn't change while nothing arrives. The types here store
 //! times as [`Moment`]s. [`Tally::read`] converts them to [`RuleRequests`], which has ages and is sent to other replicas.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use gateway_evidence::cause::{Cause, CauseEffect};
 use gateway_evidence::history::TimeSpent;
 use gateway_evidence::requests::{
-    ClientSet, EndpointAttempts, MIN_STREAK, OutcomeGroup, RequestOutcome, RuleRequests, Streak, TrafficHealth,
+    ClientSet, EndpointAttempts, MIN_STREAK, OutcomeGroup, RequestOutcome, RuleRequests, Streak,
 };
 use gateway_evidence::traffic_counts::Counts;
 use gateway_ir::destination::BackendCluster;
@@ -18,7 +16,6 @@ use gateway_xds::request_log::RequestLogLine;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::moment::Moment;
-use super::sampling::Sampling;
 use super::window::{WINDOW, Window};
 
 /// The most outcomes that are kept of failures, and of the other requests that didn't succeed.
@@ -108,12 +105,17 @@ impl OutcomeRecord {
 struct StreakRecord {
     succeeded: bool,
     length: u64,
+    /// When the last request with the other result ended.
+    interrupted: Moment,
     last: Moment,
 }
 
 impl StreakRecord {
-    /// Extends the streak, or begins another. A request with the other result doesn't end it if it is older.
+    /// Extends the streak, or begins another. A request from before the streak changes nothing.
     fn add(&mut self, succeeded: bool, at: Moment) {
+        if at < self.interrupted {
+            return;
+        }
         if succeeded == self.succeeded {
             self.length += 1;
             self.last = self.last.max(at);
@@ -121,8 +123,11 @@ impl StreakRecord {
             *self = Self {
                 succeeded,
                 length: 1,
+                interrupted: self.last,
                 last: at,
             };
+        } else {
+            self.interrupted = at;
         }
     }
 
@@ -143,6 +148,7 @@ struct EndpointRecord {
     failed: Window,
     succeeded: Window,
     first: Moment,
+    last_failure: Moment,
     successes_in_a_row: usize,
 }
 
@@ -163,7 +169,7 @@ pub(super) struct Tally {
     rejected: u64,
     failed_below_400: u64,
     local_replies: u64,
-    shared_clusters: BTreeMap<String, Counts>,
+    shared_clusters: Vec<(String, Counts)>,
     /// When the last request ended.
     pub(super) last: Moment,
 }
@@ -243,14 +249,23 @@ impl Tally {
         if self.is_after_failures(at) {
             self.successes_in_a_row += 1;
             self.failures_since_success = 0;
+        } else {
+            let later_failures = self.last_failures.partition_point(|failure| *failure > at);
+            if later_failures < MAX_FAILURES {
+                self.failures_since_success = self.failures_since_success.min(later_failures as u64);
+            }
         }
         if event.line.attempts > 1 {
             self.retried.add(at, event.weight);
         }
 
-        if let Some(endpoint) = self.endpoint_record(event.line.endpoint) {
+        if let Some(endpoint) = self.endpoint_record(event.line.endpoint)
+            && endpoint.first <= at
+        {
             endpoint.succeeded.add(at, event.weight);
-            endpoint.successes_in_a_row += 1;
+            if endpoint.last_failure <= at {
+                endpoint.successes_in_a_row += 1;
+            }
         }
         // An endpoint that has recovered is forgotten.
         self.endpoints
@@ -293,7 +308,10 @@ impl Tally {
                 ..EndpointRecord::default()
             });
         }
-        if let Some(endpoint) = self.endpoint_record(address) {
+        if let Some(endpoint) = self.endpoint_record(address)
+            && endpoint.first <= at
+        {
+            endpoint.last_failure = endpoint.last_failure.max(at);
             endpoint.failed.add(at, weight);
             endpoint.successes_in_a_row = 0;
         }
@@ -303,6 +321,14 @@ impl Tally {
         self.endpoints.iter_mut().find(|endpoint| endpoint.address == address)
     }
 
+    /// Counts `event` only if it is a failure that the statistics of its listener don't have as a 5xx.
+    pub(super) fn add_failure_without_5xx(&mut self, event: &FinishedRequest<'_>) {
+        self.last = self.last.max(event.at);
+        if (1..500).contains(&event.line.status) && event.cause.is_some_and(Cause::is_failure) {
+            self.failed_below_400 += u64::from(event.weight);
+        }
+    }
+
     /// Counts a request that the statistics of Envoy's clusters leave out, or count as a success although it failed.
     fn count_missing_from_statistics(&mut self, event: &FinishedRequest<'_>) {
         let line = &event.line;
@@ -310,6 +336,11 @@ impl Tally {
         let has_endpoint = !line.endpoint.is_empty();
         // The external authorization and global rate limit filters add their denials to the cluster's statistics.
         let is_counted = line.details.starts_with("ext_authz_denied") || line.details == "request_rate_limited";
+        if !has_endpoint && is_error_before_router(event) {
+            self.local_replies += weight;
+            self.failed_below_400 += weight;
+            return;
+        }
         if (400..500).contains(&line.status) && !has_endpoint && !is_counted {
             self.rejected += weight;
             return;
@@ -329,13 +360,14 @@ impl Tally {
     /// Counts a request that Envoy's statistics have only together with those of other rules.
     fn count_in_shared_cluster(&mut self, event: &FinishedRequest<'_>) {
         let cluster = event.line.cluster;
-        if !self.shared_clusters.contains_key(cluster) {
+        if !self.shared_clusters.iter().any(|(name, _)| name == cluster) {
             if self.shared_clusters.len() >= MAX_SHARED_CLUSTERS {
                 self.shared_clusters.clear();
             }
-            self.shared_clusters.insert(cluster.to_owned(), Counts::default());
+            self.shared_clusters.reserve_exact(1);
+            self.shared_clusters.push((cluster.to_owned(), Counts::default()));
         }
-        let Some(counts) = self.shared_clusters.get_mut(cluster) else {
+        let Some((_, counts)) = self.shared_clusters.iter_mut().find(|(name, _)| name == cluster) else {
             return;
         };
 
@@ -354,7 +386,10 @@ impl Tally {
 
     /// Counts a request that didn't succeed with the others of its outcome.
     fn count_outcome(&mut self, event: &FinishedRequest<'_>, cause: Cause) {
-        self.others.retain(|record| record.window.sum(self.last) > 0);
+        // A request that a policy denies doesn't end an outage.
+        let keeps_failures = self.ends_with_failure() && !cause.is_failure();
+        self.others
+            .retain(|record| record.window.sum(self.last) > 0 || (keeps_failures && record.cause.is_failure()));
 
         let outcome = truncated_outcome(&event.line, cause);
         if let Some(index) = self.index_for_outcome(&outcome, cause)
@@ -391,28 +426,25 @@ impl Tally {
             .rposition(|record| record.cause.effect() == cause.effect())
     }
 
-    /// The most frequent failure, if the last requests were an outage.
-    fn outage(&self, sampling: &Sampling, now: Moment) -> Option<&OutcomeRecord> {
-        let counted = self.window_counts(sampling, now);
-        // A sampled log may have left out the successes between a few failures.
-        let is_conclusive = counted.sampling <= 1 || self.failures_since_success >= MIN_STREAK as u64;
-        let as_complete_log = RuleRequests { sampling: 1, ..counted };
-        if !is_conclusive || as_complete_log.health() != TrafficHealth::Failing {
+    /// The most frequent of the last failures, if no request has succeeded since.
+    fn outage(&self) -> Option<&OutcomeRecord> {
+        if !self.ends_with_failure() {
             return None;
         }
+        let last_failure = *self.last_failures.front()?;
         let failures = self.others.iter().filter(|record| record.cause.is_failure());
-        failures.max_by_key(|record| record.window.sum(self.last))
+        failures.max_by_key(|record| (Some(record.last) >= self.last_success, record.window.sum(last_failure)))
     }
 
     /// The requests as of `now`.
-    pub(super) fn read(&self, sampling: &Sampling, now: Moment) -> RuleRequests {
-        let counted = self.window_counts(sampling, now);
+    pub(super) fn read(&self, now: Moment) -> RuleRequests {
+        let counted = self.window_counts(now);
         let is_recent = self.last.plus(WINDOW) > now;
         if is_recent && counted.failed() + counted.succeeded > 0 {
             return counted;
         }
 
-        let outage = self.outage(sampling, now).map(|record| record.to_group(0, now));
+        let outage = self.outage().map(|record| record.to_group(0, now));
         if is_recent {
             return RuleRequests { outage, ..counted };
         }
@@ -424,14 +456,14 @@ impl Tally {
             failed_below_400: counted.failed_below_400,
             local_replies: counted.local_replies,
             shared_clusters: counted.shared_clusters,
-            sampling: counted.sampling,
+            failures_since_success: counted.failures_since_success,
             outage,
             ..RuleRequests::default()
         }
     }
 
     /// The window that ends with the last request, with ages as of `now`.
-    fn window_counts(&self, sampling: &Sampling, now: Moment) -> RuleRequests {
+    fn window_counts(&self, now: Moment) -> RuleRequests {
         let end = self.last;
 
         let mut others = Vec::new();
@@ -461,12 +493,12 @@ impl Tally {
             rejected: self.rejected,
             failed_below_400: self.failed_below_400,
             local_replies: self.local_replies,
-            shared_clusters: self.shared_clusters.clone(),
+            shared_clusters: self.shared_clusters.iter().cloned().collect(),
             failures_since_success: self.failures_since_success,
             streak: self.streak.to_streak(now),
             clients: self.clients,
-            sampling: sampling.successes.weight(end),
-            error_sampling: sampling.errors.weight(end),
+            sampling: 1,
+            error_sampling: 1,
             retried: self.retried.sum(end),
             endpoints,
             outage: None,
@@ -502,8 +534,21 @@ impl Tally {
     }
 }
 
+/// Whether a filter or a direct response ended `event` with an error, so that no cluster counts it.
+const fn is_error_before_router(event: &FinishedRequest<'_>) -> bool {
+    match event.cause {
+        Some(Cause::Jwks | Cause::ExtAuth | Cause::ExtProc | Cause::Oidc | Cause::RateLimitService | Cause::Fault) => {
+            true
+        }
+        Some(Cause::DirectResponse | Cause::Envoy) => event.line.status >= 500,
+        _ => false,
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    use gateway_evidence::requests::TrafficHealth;
+
     use super::*;
 
     fn add(tally: &mut Tally, text: &str, at: u64) {
@@ -518,7 +563,7 @@ mod tests {
     }
 
     fn read(tally: &Tally, now: u64) -> RuleRequests {
-        tally.read(&Sampling::default(), Moment::from_milliseconds(now))
+        tally.read(Moment::from_milliseconds(now))
     }
 
     const GOOD: &str = "200 - 1 httproute/a/b/rule/0/match/0/* c 10.0.0.1:80 via_upstream -";
@@ -554,21 +599,54 @@ mod tests {
     }
 
     #[test]
-    fn six_failures_after_many_successes_never_become_an_outage_in_silence() {
+    fn the_last_failures_keep_their_number_and_cause_through_silence_and_denials() {
         let mut tally = Tally::default();
-        for index in 0..400 {
-            add(&mut tally, GOOD, 100_000 + 10 * index);
-        }
-        for index in 0..6 {
-            add(&mut tally, BAD, 110_000 + index);
-        }
-        for now in (111_000..150_000).step_by(1000) {
+        add(&mut tally, GOOD, 100_000);
+        add(&mut tally, BAD, 101_000);
+        add(&mut tally, BAD, 200_000);
+        add(
+            &mut tally,
+            "403 - 1 r c - rbac_access_denied_matched_policy[none] -",
+            300_000,
+        );
+        for now in [301_000, 900_000] {
             let requests = read(&tally, now);
-            assert!(
-                requests.health() != TrafficHealth::Failing && requests.outage.is_none(),
-                "at {now}"
-            );
+            assert_eq!(requests.failures_since_success, 2);
+            assert_eq!(requests.outage.unwrap().outcome.status, 500);
         }
+    }
+
+    #[test]
+    fn failures_before_a_success_at_another_worker_or_replica_are_not_in_a_row() {
+        let mut failing = Tally::default();
+        for second in 100..110 {
+            add(&mut failing, BAD, second * 1000);
+        }
+        let mut working = Tally::default();
+        add(&mut working, GOOD, 107_500);
+
+        for (own, other) in [(&failing, &working), (&working, &failing)] {
+            let mut merged = read(own, 111_000);
+            merged.merge(read(other, 111_000));
+            assert_eq!(merged.failures_since_success, 2);
+        }
+        add(&mut failing, GOOD, 107_500);
+        assert_eq!(read(&failing, 111_000).failures_since_success, 2);
+    }
+
+    #[test]
+    fn an_endpoint_has_its_failures_and_successes_of_the_same_period() {
+        let mut tally = Tally::default();
+        add(&mut tally, BAD, 100_000);
+        add(&mut tally, BAD, 102_000);
+        for at in [99_000, 101_000] {
+            add(&mut tally, BAD, at);
+            for _ in 0..8 {
+                add(&mut tally, GOOD, at);
+            }
+        }
+        let endpoint = &read(&tally, 103_000).endpoints[0];
+        assert_eq!((endpoint.failed, endpoint.succeeded), (3, 8));
     }
 
     #[test]

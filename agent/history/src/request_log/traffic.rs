@@ -7,7 +7,6 @@ use gateway_findings::report::ReportedObject;
 use gateway_xds::request_log::RequestLogLine;
 
 use super::moment::Moment;
-use super::sampling::Sampling;
 use super::tally::{FinishedRequest, Tally};
 
 /// For how long the tally of a rule without requests is kept, and a proxy without any, in milliseconds.
@@ -24,28 +23,52 @@ pub(super) struct Traffic {
 }
 
 impl Traffic {
-    /// Counts `event`, which was sent to `backend`.
-    pub(super) fn add(&mut self, event: &FinishedRequest<'_>, backend: Option<&ReportedObject>, now: Moment) {
-        self.tally.get_or_insert_default().add(event);
+    /// Counts `events` as recent requests, in their order.
+    pub(super) fn add_recent(&mut self, events: &[&FinishedRequest<'_>]) {
+        let tally = self.tally.get_or_insert_default();
+        for event in events {
+            tally.add(event);
+        }
+    }
+
+    /// Adds those of `events` to a running total that failed without a 5xx.
+    pub(super) fn add_failures_without_5xx(&mut self, events: &[&FinishedRequest<'_>]) {
+        let tally = self.tally.get_or_insert_default();
+        for event in events {
+            tally.add_failure_without_5xx(event);
+        }
+    }
+
+    /// Counts `events`, which were sent to `backend`, in the history.
+    pub(super) fn add_to_history(
+        &mut self,
+        events: &[&FinishedRequest<'_>],
+        backend: Option<&ReportedObject>,
+        now: Moment,
+    ) {
         self.compact(now);
-        self.history.record(&RecordedRequest {
-            at: event.at.milliseconds(),
-            weight: event.weight.into(),
-            backend,
-            endpoint: event.line.endpoint,
-            outcome: event.cause.map(|cause| OutcomeKey {
-                cause,
-                status: event.line.status,
-            }),
-            time: event.time,
-        });
+        let mut requests = Vec::with_capacity(events.len());
+        for event in events {
+            requests.push(RecordedRequest {
+                at: event.at.milliseconds(),
+                weight: event.weight.into(),
+                backend,
+                endpoint: event.line.endpoint,
+                outcome: event.cause.map(|cause| OutcomeKey {
+                    cause,
+                    status: event.line.status,
+                }),
+                time: event.time,
+            });
+        }
+        self.history.record_all(&requests);
     }
 
     /// The recent requests, unless there have been none for long.
-    pub(super) fn recent(&self, sampling: &Sampling, changed: Option<Moment>, now: Moment) -> Option<RuleRequests> {
+    pub(super) fn recent(&self, changed: Option<Moment>, now: Moment) -> Option<RuleRequests> {
         Some(RuleRequests {
             restarted: changed.map(|changed| changed.age_at(now)),
-            ..self.tally.as_ref()?.read(sampling, now)
+            ..self.tally.as_ref()?.read(now)
         })
     }
 
@@ -161,7 +184,8 @@ mod tests {
                 }),
                 at,
             };
-            traffic.add(&event, Some(&backend), at);
+            traffic.add_recent(&[&event]);
+            traffic.add_to_history(&[&event], Some(&backend), at);
             if request >= 65 * 60 * per_second && request.is_multiple_of(per_second) {
                 greatest = greatest.max(traffic.bytes());
             }

@@ -8,7 +8,7 @@ use super::moment::Moment;
 pub(super) const WINDOW: u64 = WINDOW_SECONDS * 1000;
 /// The window is counted in this many slots.
 const SLOTS: usize = 6;
-pub(super) const SLOT_MILLISECONDS: u64 = WINDOW / SLOTS as u64;
+const SLOT_MILLISECONDS: u64 = WINDOW / SLOTS as u64;
 
 /// The counts of the latest slots.
 #[derive(Clone, Debug, Default)]

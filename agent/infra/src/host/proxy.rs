@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use gateway_infra::bootstrap::log_layer::with_log_layer;
 use gateway_infra::bootstrap::{BootstrapOptions, bootstrap, to_yaml};
 
 use super::envoy_binary::EnvoyBinary;
@@ -38,12 +37,6 @@ impl HostProxy {
             Some(document) => document.clone(),
             None => to_yaml(&bootstrap(&self.bootstrap)),
         }
-    }
-
-    /// Adds the request log's runtime layer to its bootstrap.
-    pub fn add_log_layer(&mut self) {
-        let text = self.bootstrap_text();
-        self.bootstrap_override = Some(with_log_layer(&text).unwrap_or(text));
     }
 
     /// The launch parameters for running it with the binary `envoy`.

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use gateway_api::config::Config;
 use gateway_api::envoy_proxy::EnvoyProxySpec;
-use gateway_infra::bootstrap::log_layer::with_log_layer;
-use gateway_infra::object::{InfraKind, InfraObject, bootstrap_argument};
+use gateway_infra::object::{InfraKind, InfraObject};
 use gateway_infra::render::render;
 use gateway_infra::settings::InfraSettings;
 use gateway_infra::tune_workload;
@@ -91,23 +90,10 @@ pub(super) fn desired_state(
     let spec = proxy.config.as_ref().map_or(&default_spec, |own| &own.spec);
     for object in &mut objects {
         tune_workload(&mut object.content, spec, &config);
-        if config.request_log {
-            add_log_layer(&mut object.content);
-        }
     }
     // In a Gateway's namespace, the ServiceAccount is the fleet's identity at the xDS server.
     let account_may_exist = service_account_name(proxy).is_some() && !render_context.gateway_namespace_mode;
     finish(objects, &owner, fleet, account_may_exist)
-}
-
-/// Adds the request log's runtime layer to the bootstrap in `object`, if that is a workload.
-fn add_log_layer(object: &mut Value) {
-    if let Some((arguments, position)) = bootstrap_argument(object)
-        && let Some(Value::String(bootstrap)) = arguments.get_mut(position)
-        && let Some(with_layer) = with_log_layer(bootstrap)
-    {
-        *bootstrap = with_layer;
-    }
 }
 
 /// The name that the fleet's EnvoyProxy sets for its ServiceAccount.

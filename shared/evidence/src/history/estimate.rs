@@ -1,13 +1,13 @@
-//! A count that may come from a sample.
+//! A count of requests.
 
 use serde::{Deserialize, Serialize};
 
-/// A number of requests, which may come from a sample.
+/// A number of requests. It is exact, unless a proxy that an earlier release configured has sent a sample.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SampledCount {
     /// How many there were. Each entry of a sample stands for several.
     pub estimated: u64,
-    /// How many entries the log had. This decides how certain the estimate is.
+    /// How many entries the log had.
     pub logged: u64,
 }
 

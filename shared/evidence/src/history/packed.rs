@@ -3,6 +3,8 @@
 //! All numbers are varints. An interval is its distance from the one before with its length, a set of flags, and the
 //! parts that the flags name. Agent replicas exchange these bytes: see [`FORMAT`].
 
+use std::sync::Arc;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -69,11 +71,14 @@ impl OutcomeTable {
 /// Intervals that don't overlap, the oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct PackedIntervals {
-    bytes: Vec<u8>,
+    /// Shared with the copies that queries hold, until it changes.
+    bytes: Arc<Vec<u8>>,
     /// The start of the last interval.
     last_start: u64,
     /// Where the counts of the last interval begin in `bytes`.
     last_counts: usize,
+    /// The same for the interval before it; 0 if there is none.
+    previous_counts: usize,
     last_seconds: u64,
 }
 
@@ -84,21 +89,24 @@ impl PackedIntervals {
         for interval in intervals {
             packed.push(interval, outcomes);
         }
-        packed.bytes.shrink_to_fit();
+        packed.bytes_mut().shrink_to_fit();
         packed
     }
 
-    /// Appends `interval`, or adds it to the last one if it lies within that. Returns `false` and does nothing if it is
+    /// Appends `interval`, or adds it to one of the last two if it lies within that. Returns `false` and does nothing if it is
     /// older, or if the last one is long, since then the rule's totals change too.
     pub(super) fn add_latest(&mut self, interval: &Interval, outcomes: &mut OutcomeTable) -> bool {
         /// Room for a typical interval. The vector grows in steps of this size, since doubling would waste too much.
         const ROOM: usize = 32;
 
-        if interval.start < self.last_start || self.last_seconds == LONG {
+        if self.last_seconds == LONG {
             return false;
         }
-        if self.bytes.capacity() - self.bytes.len() < ROOM {
-            self.bytes.reserve_exact(2 * ROOM);
+        if self.bytes_mut().capacity() - self.bytes.len() < ROOM {
+            self.bytes_mut().reserve_exact(2 * ROOM);
+        }
+        if interval.start < self.last_start {
+            return self.add_to_previous(interval, outcomes);
         }
         if interval.start >= self.last_start.saturating_add(self.last_seconds) {
             self.push(interval, outcomes);
@@ -108,19 +116,46 @@ impl PackedIntervals {
         let mut last = Reader(self.bytes.get(self.last_counts..).unwrap_or_default());
         let mut counts = last.counts(outcomes).unwrap_or_default();
         counts.add(&interval.counts);
-        self.bytes.truncate(self.last_counts);
-        write_counts(&mut self.bytes, &counts, outcomes);
+        Arc::make_mut(&mut self.bytes).truncate(self.last_counts);
+        write_counts(self.bytes_mut(), &counts, outcomes);
         true
+    }
+
+    /// Adds `interval` to the one before the last, and returns whether it belongs there. Workers send their entries up
+    /// to a few seconds late.
+    fn add_to_previous(&mut self, interval: &Interval, outcomes: &mut OutcomeTable) -> bool {
+        if self.previous_counts == 0 || interval.end() != self.last_start {
+            return false;
+        }
+        let mut reader = Reader(self.bytes.get(self.previous_counts..).unwrap_or_default());
+        let mut counts = reader.counts(outcomes).unwrap_or_default();
+        let counts_end = self.bytes.len() - reader.0.len();
+        if reader.span(interval.start) != Some((self.last_start, self.last_seconds)) {
+            return false;
+        }
+
+        counts.add(&interval.counts);
+        let last = self.bytes_mut().split_off(counts_end);
+        Arc::make_mut(&mut self.bytes).truncate(self.previous_counts);
+        write_counts(self.bytes_mut(), &counts, outcomes);
+        self.last_counts = self.bytes.len() + (self.last_counts - counts_end);
+        self.bytes_mut().extend(last);
+        true
+    }
+
+    fn bytes_mut(&mut self) -> &mut Vec<u8> {
+        Arc::make_mut(&mut self.bytes)
     }
 
     fn push(&mut self, interval: &Interval, outcomes: &mut OutcomeTable) {
         let distance = interval.start.saturating_sub(self.last_start) / SHORT;
         let length = LENGTHS.iter().position(|length| *length == interval.seconds);
-        write(&mut self.bytes, (distance << 2) | length.unwrap_or_default() as u64);
+        write(self.bytes_mut(), (distance << 2) | length.unwrap_or_default() as u64);
         self.last_start = interval.start;
         self.last_seconds = interval.seconds;
+        self.previous_counts = self.last_counts;
         self.last_counts = self.bytes.len();
-        write_counts(&mut self.bytes, &interval.counts, outcomes);
+        write_counts(self.bytes_mut(), &interval.counts, outcomes);
     }
 
     pub(super) fn unpack(&self, outcomes: &OutcomeTable) -> Vec<Interval> {
@@ -142,20 +177,24 @@ impl PackedIntervals {
         let mut reader = Reader(&bytes);
         while !reader.0.is_empty() {
             (packed.last_start, packed.last_seconds) = reader.span(packed.last_start)?;
+            packed.previous_counts = packed.last_counts;
             packed.last_counts = bytes.len() - reader.0.len();
             reader.counts(&OutcomeTable::default())?;
         }
-        Some(Self { bytes, ..packed })
+        Some(Self {
+            bytes: Arc::new(bytes),
+            ..packed
+        })
     }
 
-    pub(super) const fn heap_bytes(&self) -> usize {
+    pub(super) fn heap_bytes(&self) -> usize {
         self.bytes.capacity()
     }
 }
 
 impl Serialize for PackedIntervals {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&STANDARD_NO_PAD.encode(&self.bytes))
+        serializer.serialize_str(&STANDARD_NO_PAD.encode(self.bytes.as_slice()))
     }
 }
 

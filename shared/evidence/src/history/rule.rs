@@ -59,31 +59,35 @@ impl RecordedRequest<'_> {
             || self.time.is_some_and(|time| time.backend >= SLOW)
     }
 
-    /// An interval that has only this request.
-    fn interval(&self) -> Interval {
+    /// The start of its interval, in seconds.
+    const fn interval_start(&self) -> u64 {
+        round_down(self.at / 1000, SHORT)
+    }
+
+    fn shares_interval_with(&self, other: &Self) -> bool {
+        self.interval_start() == other.interval_start()
+            && self.endpoint == other.endpoint
+            && self.backend == other.backend
+    }
+
+    fn add_to(&self, counts: &mut TrafficCounts) {
         let weight = self.weight.max(1);
         let count = SampledCount {
             estimated: weight,
             logged: 1,
         };
-        let mut counts = TrafficCounts::default();
         if let Some(outcome) = self.outcome {
-            counts.others.insert(outcome, count);
+            counts.others.entry(outcome).or_default().add(count);
         } else {
-            counts.succeeded = count;
+            counts.succeeded.add(count);
         }
         if let Some(time) = self.time {
             counts.latencies.record(time.total(), weight);
-            counts.time = TimeSpent {
+            counts.time.add(TimeSpent {
                 filters: time.filters.saturating_mul(weight),
                 queue: time.queue.saturating_mul(weight),
                 backend: time.backend.saturating_mul(weight),
-            };
-        }
-        Interval {
-            start: round_down(self.at / 1000, SHORT),
-            seconds: SHORT,
-            counts,
+            });
         }
     }
 }
@@ -169,18 +173,44 @@ fn join(intervals: Vec<Interval>, length_at: impl Fn(u64) -> u64, totals: &mut V
 impl RuleHistory {
     /// Counts `request`.
     pub fn record(&mut self, request: &RecordedRequest<'_>) {
+        self.record_in_one_interval(std::slice::from_ref(request));
+    }
+
+    /// Counts `requests`. It is fastest if those of an endpoint are adjacent.
+    pub fn record_all(&mut self, requests: &[RecordedRequest<'_>]) {
+        for run in requests.chunk_by(RecordedRequest::shares_interval_with) {
+            self.record_in_one_interval(run);
+        }
+    }
+
+    /// Counts `requests`, which belong to the same interval of the same endpoint.
+    fn record_in_one_interval(&mut self, requests: &[RecordedRequest<'_>]) {
+        // This one has the best claim to a series.
+        let Some(request) = requests
+            .iter()
+            .max_by_key(|request| (request.is_failed_or_slow(), request.at))
+        else {
+            return;
+        };
         let has_own_series = self.find(request.backend, request.endpoint).is_ok() || self.make_room(request);
         let endpoint = if has_own_series { request.endpoint } else { "" };
         let index = self.find_or_add(request.backend, endpoint);
         let Some(series) = self.series.get_mut(index) else {
             return;
         };
-        series.last = series.last.max(request.at);
         if request.is_failed_or_slow() {
             series.last_trouble = series.last_trouble.max(request.at);
         }
 
-        let interval = request.interval();
+        let mut interval = Interval {
+            start: request.interval_start(),
+            seconds: SHORT,
+            counts: TrafficCounts::default(),
+        };
+        for counted in requests {
+            series.last = series.last.max(counted.at);
+            counted.add_to(&mut interval.counts);
+        }
         if !series.intervals.add_latest(&interval, &mut self.outcomes) {
             self.add_to_series(index, vec![interval]);
         }

@@ -1,4 +1,4 @@
-//! Adds the runtime layer through which the agent sets the sampling rates of a proxy's request log.
+//! Adds the runtime layer through which an agent of an earlier release sets the sampling rates of a proxy's request log.
 //!
 //! It comes after all overrides and patches, which are written for the bootstrap of Envoy Gateway.
 
@@ -14,6 +14,7 @@ const FETCH_TIMEOUT: &str = "0.5s";
 
 /// The `bootstrap` text with the layer. `None` if it has no ADS server, has that layer already, or can't be read. Such
 /// a proxy logs everything.
+#[deprecated(note = "proxies log every request")]
 pub fn with_log_layer(bootstrap: &str) -> Option<String> {
     let mut document: Value = yaml::embedded(bootstrap).ok()?;
     add_layer(&mut document)?;
@@ -69,6 +70,7 @@ fn insert_into_text(text: &str) -> Option<String> {
 }
 
 #[cfg(test)]
+#[expect(deprecated, reason = "it tests the deprecated function")]
 mod tests {
     use super::super::{BootstrapOptions, bootstrap};
     use super::*;

@@ -34,7 +34,6 @@ impl SlotInputs {
         }
 
         let mut inputs = Self {
-            request_log: options.request_log,
             credentials: movable_credentials(ir),
             ..Self::default()
         };

@@ -11,8 +11,6 @@ use super::plan::{ManagerFilters, ManagerLayout, layout, reads_processor_state};
 use crate::filter_hash::plain_name;
 use crate::listener::{client_settings, inspect_tls};
 use crate::message::edit::encode_edited;
-use crate::message::encode::encode;
-use crate::message::pb::accesslog::AccessLog;
 use crate::message::pb::core::address::Address;
 use crate::message::pb::core::socket_address::PortSpecifier;
 use crate::message::pb::hcm::HttpConnectionManager;
@@ -22,8 +20,6 @@ use crate::message::pb::listener::{FilterChain, Listener};
 use crate::table::hashed_name::NameHash;
 use crate::table::slot_plan::SlotInputs;
 use crate::table::{FleetSlots, Resource, ResourceType, XdsResources};
-use crate::telemetry::log_cluster;
-use crate::telemetry::request_log::{LogSource, is_request_log, sampled_logs};
 
 /// What is kept from one version of a fleet to the next. An empty one gives the same result, only slower.
 #[derive(Clone, Debug, Default)]
@@ -82,12 +78,7 @@ impl SlotCache {
             let layouts = listener.managers.iter().filter_map(|(name, _)| self.layouts.get(name));
             let hashes: Vec<NameHash> = layouts.map(|cached| cached.layout.hash).collect();
             if listener.hashes != hashes {
-                let body = write_listener(
-                    &listener.source.body,
-                    &self.layouts,
-                    inputs,
-                    log_cluster::name_in(listed),
-                );
+                let body = write_listener(&listener.source.body, &self.layouts, inputs);
                 listener.sent = Arc::new(Resource::new(Arc::clone(&listener.source.name), body));
                 listener.hashes = hashes;
             }
@@ -200,26 +191,13 @@ fn read_managers(encoded: &[u8], inputs: &SlotInputs) -> Vec<(String, ManagerFil
     managers
 }
 
-fn write_listener(
-    encoded: &[u8],
-    layouts: &BTreeMap<String, Arc<CachedLayout>>,
-    inputs: &SlotInputs,
-    log_cluster: &str,
-) -> Vec<u8> {
+fn write_listener(encoded: &[u8], layouts: &BTreeMap<String, Arc<CachedLayout>>, inputs: &SlotInputs) -> Vec<u8> {
     let Ok(mut listener) = Listener::decode(encoded) else {
         return encoded.to_vec();
     };
-    let set_request_log = |logs: &mut Vec<AccessLog>, source| {
-        if inputs.request_log {
-            logs.retain(|log| !is_request_log(&encode(log)));
-            logs.extend(sampled_logs(log_cluster, source));
-        }
-    };
-
     if listener.udp_listener_config.is_none() && port(&listener).is_some_and(|port| inputs.mixed_ports.contains(&port))
     {
         inspect_tls(&mut listener, &[]);
-        set_request_log(&mut listener.access_log, LogSource::RouteConnections);
     }
     for chain in listener
         .filter_chains
@@ -234,7 +212,6 @@ fn write_listener(
             rds.route_config_name = route_config_name(&name, cached.layout.hash);
         }
         manager.http_filters = cached.layout.http_filters();
-        set_request_log(&mut manager.access_log, LogSource::GrpcRequests);
         if let Some(filter) = chain.filters.last_mut()
             && let Some(ConfigType::TypedConfig(config)) = &mut filter.config_type
         {

@@ -16,8 +16,6 @@ pub struct SlotInputs {
     pub(crate) local_replies: BTreeMap<String, LocalReplyConfig>,
     /// The ports on which a TLSRoute can join HTTPS listeners.
     pub(crate) mixed_ports: BTreeSet<u32>,
-    /// Whether listeners have the request log.
-    pub(crate) request_log: bool,
     /// By cluster: the filter of its rule that it runs in the listener's place.
     pub(crate) credentials: BTreeMap<Arc<str>, HttpFilter>,
 }

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use super::filters;
-use super::ladder::LogSource;
 use super::line::{CONNECTION_FORMAT, FULL_PREFIX, SHORT_FORMAT, TIMED_PREFIX};
 use crate::message::encode::pack;
 use crate::message::pb::accesslog::{AccessLog, AccessLogFilter, access_log};
@@ -20,17 +19,26 @@ use crate::telemetry::log_cluster;
 pub struct LogStream {
     /// Its `log_name`.
     pub name: &'static str,
-    /// The longest time that Envoy buffers a line.
+    /// The longest time that an Envoy with few workers buffers a line.
     pub delay: Duration,
 }
 
 /// The longest time that Envoy buffers a line of a sample. Each batch costs Envoy a call.
 const SAMPLE_DELAY: Duration = Duration::from_millis(950);
 
-/// The requests of the classes that aren't sampled. They are sent soon, so that the next query sees them.
+/// How many requests or connections an entry of [`REQUEST_SAMPLE`] or [`CONNECTION_SAMPLE`] stands for.
+pub const SAMPLE_ONE_IN: u32 = 250;
+
+/// All requests.
 pub const COMPLETE_REQUESTS: LogStream = LogStream {
     name: "gateway-agent/requests/1",
-    delay: Duration::from_millis(200),
+    delay: log_cluster::SHORTEST_FLUSH_INTERVAL,
+};
+
+/// All connections of any listener, under a name that an agent replica of an earlier release also reads.
+pub const COMPLETE_CONNECTIONS: LogStream = LogStream {
+    name: "gateway-agent/route-connections/1",
+    delay: COMPLETE_REQUESTS.delay,
 };
 
 /// A random sample of all requests, from listeners that an agent of an earlier build configured.
@@ -58,31 +66,34 @@ pub const OTHERS: LogStream = LogStream {
     delay: Duration::from_millis(250),
 };
 
-/// The access logs of `source`.
-pub(crate) fn sampled_logs(cluster: &str, source: LogSource) -> Vec<AccessLog> {
-    let format = if source.has_requests() {
-        format!("{TIMED_PREFIX}{FULL_PREFIX}{SHORT_FORMAT}")
-    } else {
-        CONNECTION_FORMAT.to_owned()
-    };
-    let mut logs = Vec::new();
-    for logger in source.loggers() {
-        let delay = if logger.weight == 1 {
-            COMPLETE_REQUESTS.delay
-        } else {
-            SAMPLE_DELAY
-        };
-        logs.push(log(cluster, &logger.name(), delay, &format, filters::of_logger(logger)));
-    }
-    logs
+/// The access log of a connection manager.
+pub(crate) fn request_log(cluster: &str, delay: Duration) -> AccessLog {
+    let format = format!("{TIMED_PREFIX}{FULL_PREFIX}{SHORT_FORMAT}");
+    log(cluster, COMPLETE_REQUESTS.name, delay, &format, None)
+}
+
+/// The access log of a TCP listener.
+pub(crate) fn connection_log(cluster: &str, delay: Duration) -> AccessLog {
+    log(cluster, COMPLETE_CONNECTIONS.name, delay, CONNECTION_FORMAT, None)
 }
 
 /// The access logs of a connection manager, for an Envoy that may be too old for the operators of the other formats.
-pub(crate) fn unlimited_request_logs(cluster: &str) -> [AccessLog; 2] {
-    let [errors, others] = filters::errors_and_others();
+pub(crate) fn short_request_logs(cluster: &str) -> [AccessLog; 2] {
     [
-        log(cluster, ERRORS.name, ERRORS.delay, SHORT_FORMAT, errors),
-        log(cluster, OTHERS.name, OTHERS.delay, SHORT_FORMAT, others),
+        log(
+            cluster,
+            ERRORS.name,
+            ERRORS.delay,
+            SHORT_FORMAT,
+            Some(filters::errors()),
+        ),
+        log(
+            cluster,
+            OTHERS.name,
+            OTHERS.delay,
+            SHORT_FORMAT,
+            Some(filters::others()),
+        ),
     ]
 }
 
@@ -94,7 +105,7 @@ pub(crate) fn is_request_log(log: &[u8]) -> bool {
 }
 
 /// The access log that sends the entries that pass `filter` to the agent, through `cluster`.
-fn log(cluster: &str, name: &str, delay: Duration, format: &str, filter: AccessLogFilter) -> AccessLog {
+fn log(cluster: &str, name: &str, delay: Duration, format: &str, filter: Option<AccessLogFilter>) -> AccessLog {
     #[expect(
         deprecated,
         reason = "proxies that are pinned to Envoy 1.36 or older reject the newer fields"
@@ -105,7 +116,7 @@ fn log(cluster: &str, name: &str, delay: Duration, format: &str, filter: AccessL
             grpc_service: Some(log_cluster::service(cluster)),
             transport_api_version: ApiVersion::V3.into(),
             buffer_flush_interval: Some(wkt::Duration {
-                seconds: 0,
+                seconds: delay.as_secs().cast_signed(),
                 nanos: delay.subsec_nanos().cast_signed(),
             }),
             buffer_size_bytes: Some(uint32(128 << 10)),
@@ -118,6 +129,6 @@ fn log(cluster: &str, name: &str, delay: Duration, format: &str, filter: AccessL
     AccessLog {
         name: "envoy.access_loggers.open_telemetry".to_owned(),
         config_type: Some(access_log::ConfigType::TypedConfig(config)),
-        filter: Some(filter),
+        filter,
     }
 }

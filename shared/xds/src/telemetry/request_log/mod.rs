@@ -1,20 +1,17 @@
-//! The request log: proxies send the agent the outcome of requests and connections. An entry has no path, body or
+//! The request log: proxies send the agent the outcome of every request and connection. An entry has no path, body or
 //! header value.
-//!
-//! Each listener has a few loggers with fixed sampling rates, and a logger's name says how many requests an entry stands
-//! for. A runtime layer chooses one logger for each [`SamplingClass`], so a new rate drains no listener, and any agent replica
-//! can count a batch without knowing the current rate.
 
-mod classes;
 mod filters;
-mod ladder;
 mod line;
 mod loggers;
-mod runtime;
 
-pub use classes::SamplingClass;
-pub use ladder::{LogSource, SAMPLE_ONE_IN, SamplingLogger};
+pub use super::log_cluster::{WORKERS_KEY, flush_interval};
 pub use line::{ConnectionLine, MISDIRECTED_ROUTE, RequestLogLine};
-pub use loggers::{COMPLETE_REQUESTS, CONNECTION_SAMPLE, ERRORS, LogStream, OTHERS, REQUEST_SAMPLE};
-pub(crate) use loggers::{is_request_log, sampled_logs, unlimited_request_logs};
-pub use runtime::{LogWeights, RUNTIME_LAYER};
+pub use loggers::{
+    COMPLETE_CONNECTIONS, COMPLETE_REQUESTS, CONNECTION_SAMPLE, ERRORS, LogStream, OTHERS, REQUEST_SAMPLE,
+    SAMPLE_ONE_IN,
+};
+pub(crate) use loggers::{connection_log, is_request_log, request_log, short_request_logs};
+
+/// The name of the runtime layer with sampling rates, in the bootstrap from an earlier release.
+pub const RUNTIME_LAYER: &str = "gateway_agent_log";

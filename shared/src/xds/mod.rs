@@ -1,5 +1,7 @@
 //! `gateway-xds`, with the earlier names of renamed items.
 
+mod log_sampling;
+
 pub use gateway_xds::*;
 
 // These private items hide those of the same name, which only the agent's xDS server needs.
@@ -48,6 +50,8 @@ pub mod request_log {
     use envoy_types::pb::google::protobuf::{Any, Duration, UInt32Value};
     pub use gateway_xds::request_log::*;
 
+    pub use super::log_sampling::{LogSource, LogWeights, SamplingClass, SamplingLogger};
+
     #[deprecated]
     #[doc(hidden)]
     pub use self::LogClass as Class;
@@ -73,7 +77,7 @@ pub mod request_log {
         delay: REQUESTS.delay,
     };
 
-    #[deprecated(note = "proxies sort their entries by `SamplingClass`")]
+    #[deprecated(note = "proxies log every request")]
     #[doc(hidden)]
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum LogClass {
