@@ -790,7 +790,7 @@ mod tests {
     }
 
     #[test]
-    fn route_with_stray_failures_is_unknown_only_if_the_log_has_a_gap() {
+    fn route_with_a_few_failures_and_no_success_in_a_sampled_log_is_unknown_without_a_problem() {
         const MANIFESTS: &str = "\
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
@@ -805,7 +805,7 @@ spec: {parentRefs: [{name: edge}], rules: [{}]}
         let outcome = translate(decode::applied("f", &with_class(MANIFESTS)));
         let sources = Sources::default();
         let ir_key: Arc<str> = Arc::from("shop/edge");
-        let layer_with = |request_gaps: Vec<String>| {
+        let layer_with = |succeeded: u64| {
             let failures = OutcomeGroup {
                 outcome: RequestOutcome {
                     status: 500,
@@ -817,8 +817,9 @@ spec: {parentRefs: [{name: edge}], rules: [{}]}
                 ..OutcomeGroup::default()
             };
             let requests = RuleRequests {
-                succeeded: 4_000,
+                succeeded,
                 others: vec![failures],
+                sampling: 10,
                 ..RuleRequests::default()
             };
             let rule = RuleId {
@@ -838,7 +839,6 @@ spec: {parentRefs: [{name: edge}], rules: [{}]}
             let live = LiveEvidence {
                 fleets: BTreeMap::from([(Arc::clone(&ir_key), fleet)]),
                 requests: Some(BTreeMap::from([(rule, requests)])),
-                request_gaps,
                 ..LiveEvidence::default()
             };
             let context = ExplainContext::new(&outcome, &sources, Some(&live));
@@ -847,14 +847,17 @@ spec: {parentRefs: [{name: edge}], rules: [{}]}
             layer(&context, &route, &provenance)
         };
 
-        let unknown = layer_with(vec!["the log is a sample".to_owned()]);
+        let unknown = layer_with(0);
         assert_eq!(
             (unknown.verdict, unknown.problems.len()),
             (Verdict::Unknown, 0),
             "{unknown:?}"
         );
-        assert_eq!(unknown.summary, "the log is a sample");
-        assert_eq!(layer_with(Vec::new()).verdict, Verdict::Yes);
+        assert!(
+            unknown.summary.ends_with("doesn't show the share of failures"),
+            "{unknown:?}"
+        );
+        assert_eq!(layer_with(10).verdict, Verdict::Unknown);
     }
 
     #[test]
