@@ -286,31 +286,42 @@ tests:
         description: Renew the certificate. The agent stops serving it when it expires.
   - {alertname: GatewayListenerCertificateExpiring, eval_time: 23m, exp_alerts: []}
 
-- name: a Route fails while its cause changes, and another fails briefly
+- name: the Routes of one Service fail and then recover in part, and another Route fails briefly
   interval: 1m
   input_series:
-  - series: 'gateway_route_traffic_problem{namespace="eg", kind="HTTPRoute", route="shop/cart", level="error", code="EGX-5108"}'
+  - series: 'gateway_traffic_incident_routes{namespace="eg", kind="HTTPRoute", route="shop/cart", cause="Service shop/db", level="error"}'
+    values: 1 20 40x5 stale
+  - series: 'gateway_traffic_incident_routes{namespace="eg", kind="HTTPRoute", route="shop/cart", cause="Service shop/db", level="warning"}'
+    values: 1 20 40x9
+  - series: 'gateway_traffic_incident_routes{namespace="eg", kind="HTTPRoute", route="shop/home", cause="Service shop/web", level="error"}'
     values: 1x1 stale
-  - series: 'gateway_route_traffic_problem{namespace="eg", kind="HTTPRoute", route="shop/cart", level="error", code="EGX-5105"}'
-    values: _x2 1x5 stale
-  - series: 'gateway_route_traffic_problem{namespace="eg", kind="HTTPRoute", route="shop/home", level="error", code="EGX-5108"}'
+  - series: 'gateway_traffic_incident_routes{namespace="eg", kind="HTTPRoute", route="shop/home", cause="Service shop/web", level="warning"}'
     values: 1x1 stale
   alert_rule_test:
   - {alertname: GatewayRouteFailing, eval_time: 2m, exp_alerts: []}
   - alertname: GatewayRouteFailing
     eval_time: 4m
     exp_alerts:
-    - exp_labels: {severity: critical, namespace: eg, kind: HTTPRoute, route: shop/cart}
+    - exp_labels: {severity: critical, namespace: eg, kind: HTTPRoute, route: shop/cart, cause: Service shop/db}
       exp_annotations:
-        summary: Nearly all traffic of HTTPRoute shop/cart fails.
-        description: "The Route's Events have the cause. Run: kubectl gateway status -A"
+        summary: "Routes that fail nearly all traffic because of Service shop/db: 40. The first was HTTPRoute shop/cart."
+        description: "The Routes' Events have the cause. Run: kubectl gateway status -A"
   - {alertname: GatewayRouteDegraded, eval_time: 6m, exp_alerts: []}
   - {alertname: GatewayRouteFailing, eval_time: 9m, exp_alerts: []}
+  - alertname: GatewayRouteDegraded
+    eval_time: 9m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: eg, kind: HTTPRoute, route: shop/cart, cause: Service shop/db}
+      exp_annotations:
+        summary: "Routes whose traffic partly fails or is worse than before because of Service shop/db: 40. The first was HTTPRoute shop/cart."
+        description: "The Routes' Events have the cause. Run: kubectl gateway status -A"
 
-- name: a Route is slow
+- name: a Route changes between the levels
   interval: 1m
   input_series:
-  - series: 'gateway_route_traffic_problem{namespace="eg", kind="HTTPRoute", route="shop/cart", level="warning", code="EGX-5131"}'
+  - series: 'gateway_traffic_incident_routes{namespace="eg", kind="HTTPRoute", route="shop/cart", cause="Service shop/db", level="error"}'
+    values: _ 1 stale _ 1 1 stale
+  - series: 'gateway_traffic_incident_routes{namespace="eg", kind="HTTPRoute", route="shop/cart", cause="Service shop/db", level="warning"}'
     values: 1x10
   alert_rule_test:
   - {alertname: GatewayRouteDegraded, eval_time: 4m, exp_alerts: []}
@@ -318,7 +329,7 @@ tests:
   - alertname: GatewayRouteDegraded
     eval_time: 6m
     exp_alerts:
-    - exp_labels: {severity: warning, namespace: eg, kind: HTTPRoute, route: shop/cart}
+    - exp_labels: {severity: warning, namespace: eg, kind: HTTPRoute, route: shop/cart, cause: Service shop/db}
       exp_annotations:
-        summary: The traffic of HTTPRoute shop/cart partly fails, or is worse than before.
-        description: "The Route's Events have the cause. Run: kubectl gateway status -A"
+        summary: "Routes whose traffic partly fails or is worse than before because of Service shop/db: 1. The first was HTTPRoute shop/cart."
+        description: "The Routes' Events have the cause. Run: kubectl gateway status -A"

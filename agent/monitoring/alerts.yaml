@@ -127,19 +127,22 @@ groups:
       summary: A listener of {{ $labels.fleet }} refers to an expired, missing or malformed certificate.
       description: "A listener without a valid certificate serves no traffic. Run: kubectl gateway status -A"
 
-  # The agent keeps a problem for a minute after it ends, so `for` must be longer.
+  # One alert for each cause. The agent keeps an error for up to two minutes after it ends, so `for` must be longer.
   - alert: GatewayRouteFailing
-    expr: max by (namespace, kind, route) (gateway_route_traffic_problem{level="error"}) > 0
+    expr: max by (namespace, kind, route, cause) (gateway_traffic_incident_routes{level="error"}) > 0
     for: 3m
     labels: {severity: critical}
     annotations:
-      summary: Nearly all traffic of {{ $labels.kind }} {{ $labels.route }} fails.
-      description: "The Route's Events have the cause. Run: kubectl gateway status -A"
+      summary: "Routes that fail nearly all traffic because of {{ $labels.cause }}: {{ $value }}. The first was {{ $labels.kind }} {{ $labels.route }}."
+      description: "The Routes' Events have the cause. Run: kubectl gateway status -A"
 
+  # The series of this level includes errors. The subquery replaces `for`, which would restart when GatewayRouteFailing ends.
   - alert: GatewayRouteDegraded
-    expr: max by (namespace, kind, route) (gateway_route_traffic_problem{level="warning"}) > 0
-    for: 5m
+    expr: >-
+      max by (namespace, kind, route, cause) (gateway_traffic_incident_routes{level="warning"})
+      and count_over_time(max by (namespace, kind, route, cause) (gateway_traffic_incident_routes{level="warning"})[6m:30s]) >= 10
+      unless on (namespace, cause) ALERTS{alertname="GatewayRouteFailing", alertstate="firing"}
     labels: {severity: warning}
     annotations:
-      summary: The traffic of {{ $labels.kind }} {{ $labels.route }} partly fails, or is worse than before.
-      description: "The Route's Events have the cause. Run: kubectl gateway status -A"
+      summary: "Routes whose traffic partly fails or is worse than before because of {{ $labels.cause }}: {{ $value }}. The first was {{ $labels.kind }} {{ $labels.route }}."
+      description: "The Routes' Events have the cause. Run: kubectl gateway status -A"

@@ -6,11 +6,6 @@ use crate::questions::shares::{LONG_RUN, UNLIKELY, chance_of_run};
 pub use crate::questions::shares::{NEARLY_ALL_PERCENT, NOTABLE_PERCENT, is_at_least_percent};
 use crate::requests::{MIN_STREAK, OutcomeGroup, RuleRequests, TrafficHealth};
 
-/// The share of failures, in percent, that a sample has to exclude for a rule to be fine.
-const HIDDEN_PERCENT: u64 = 10;
-/// A sample misses this many times its weight in errors only once in 20 times.
-const MISSED_ENTRIES: u64 = 3;
-
 /// Whether a `run` of equal results is very unlikely after the results before it. `alike` is the number of all such
 /// results, including the run, and `others` the number of the opposite ones.
 fn is_significant_streak(run: u64, alike: u64, others: u64) -> bool {
@@ -50,24 +45,26 @@ impl RuleRequests {
         self.sampling > 1 || self.error_sampling > 1
     }
 
-    /// Whether errors are sampled, and the requests are too few to exclude that a large share of them fails.
+    /// Whether the share of failures is unknown, because the agent has only a part of the log.
     pub fn may_hide_failures(&self) -> bool {
-        if self.error_sampling <= 1 {
-            return false;
-        }
-        let missed = MISSED_ENTRIES.saturating_mul(self.error_sampling - 1);
-        let possible_failures = self.failed().saturating_add(missed);
-        // One entry may be in the sample by chance, and stand only for itself.
-        let others = (self.total() - self.failed()).saturating_sub(self.scaled_for_errors(1) - 1);
-        is_at_least_percent(
-            possible_failures,
-            possible_failures.saturating_add(others),
-            HIDDEN_PERCENT,
-        )
+        self.error_sampling > 1 || (self.sampling > 1 && self.failed() > 0)
     }
 
-    /// The verdict on failures of the gateway or the backend, from the recent requests alone. The history never changes
-    /// whether they are [`TrafficHealth::Failing`].
+    /// How many requests have failed since the last success, even if they aren't recent.
+    #[doc(hidden)]
+    pub fn failures_after_last_success(&self) -> u64 {
+        // Times are ages, so a smaller one is later.
+        let is_after_success = |failure: &u64| self.last_success.is_none_or(|success| *failure < success);
+        let listed = self.last_failures.partition_point(is_after_success);
+        // Only the last few failures are listed. If all of them came after the success, there may be more.
+        if listed == self.last_failures.len() {
+            self.failures_since_success.max(listed as u64)
+        } else {
+            listed as u64
+        }
+    }
+
+    /// The verdict on failures of the gateway or the backend, from the recent requests alone.
     pub fn health(&self) -> TrafficHealth {
         judge_failures(self, None).health
     }
@@ -87,9 +84,10 @@ impl RuleRequests {
         let unserved = self.unserved();
         let streak = self.streak;
         let has_stopped = !streak.succeeded
-            && streak.length >= self.scaled(LONG_RUN)
+            && streak.length >= LONG_RUN
             && is_significant_streak(streak.length, unserved, self.succeeded);
-        unserved >= self.scaled_for_errors(MIN_STREAK as u64)
+        unserved >= MIN_STREAK as u64
+            && !self.is_sampled()
             && !self.has_recovered()
             && (has_stopped || is_at_least_percent(unserved, unserved + self.succeeded, NEARLY_ALL_PERCENT))
     }
@@ -177,101 +175,19 @@ mod tests {
     }
 
     #[test]
-    fn a_few_failures_are_no_outage_while_successes_are_sampled() {
-        let sampled = |history: &str| {
-            RuleRequests {
-                sampling: 10,
+    fn part_of_the_log_is_unknown_unless_it_excludes_failures() {
+        for (history, sampling, error_sampling, health) in [
+            ("....", 20, 1, TrafficHealth::Fine),
+            ("xxxx", 20, 1, TrafficHealth::Unknown),
+            ("....", 1, 20, TrafficHealth::Unknown),
+        ] {
+            let sampled = RuleRequests {
+                sampling,
+                error_sampling,
                 ..requests(history)
-            }
-            .health()
-        };
-        assert_eq!(sampled("x"), TrafficHealth::Unknown);
-        assert_eq!(
-            [sampled("xxxxxx"), sampled(&"x".repeat(100))],
-            [TrafficHealth::Degraded, TrafficHealth::Failing]
-        );
-    }
-
-    #[test]
-    fn stray_failures_in_a_sampled_log_are_fine_if_a_success_is_seen() {
-        let sampled = |history: &str| RuleRequests {
-            sampling: 10,
-            ..requests(history)
-        };
-        assert_eq!(sampled("xxxx").health(), TrafficHealth::Unknown);
-        assert!(!sampled("xxxx").has_notable_failures());
-        for history in ["", ".x", "4x", "xx."] {
-            assert_eq!(sampled(history).health(), TrafficHealth::Fine, "{history}");
-        }
-        let with_counted_success = RuleRequests {
-            successes_in_a_row: 1,
-            ..sampled("xx")
-        };
-        assert_eq!(with_counted_success.health(), TrafficHealth::Fine);
-    }
-
-    #[test]
-    fn several_failures_in_a_sampled_log_are_unknown_until_successes_show_that_they_are_rare() {
-        for (succeeded, health) in [
-            (0, TrafficHealth::Unknown),
-            (250, TrafficHealth::Unknown),
-            (5_000, TrafficHealth::Fine),
-        ] {
-            let sampled = RuleRequests {
-                succeeded,
-                sampling: 250,
-                ..requests("xxxxxxx.")
             };
-            assert_eq!(sampled.health(), health, "{succeeded}");
+            assert_eq!(sampled.health(), health, "{history}");
         }
-    }
-
-    /// The requests of `history`, where each failure and each 404 is an entry of a sample with this `weight`.
-    fn with_sampled_errors(history: &str, weight: u64) -> RuleRequests {
-        let mut sampled = requests(history);
-        sampled.error_sampling = weight;
-        for group in &mut sampled.others {
-            group.count *= weight;
-        }
-        sampled
-    }
-
-    #[test]
-    fn a_rule_without_a_logged_failure_is_unknown_in_a_sample_of_errors_unless_it_is_busy() {
-        for (weight, succeeded, health) in [
-            (1, 0, TrafficHealth::Fine),
-            (20, 0, TrafficHealth::Unknown),
-            (20, 500, TrafficHealth::Unknown),
-            (20, 600, TrafficHealth::Fine),
-            (250, 600, TrafficHealth::Unknown),
-            (250, 7_500, TrafficHealth::Fine),
-        ] {
-            let sampled = RuleRequests {
-                succeeded,
-                ..with_sampled_errors("", weight)
-            };
-            assert_eq!(sampled.health(), health, "{succeeded} at {weight}");
-        }
-    }
-
-    #[test]
-    fn one_entry_in_a_sample_of_errors_is_no_problem_and_several_are() {
-        for history in ["x", "........x", "....x....", "4", "........4"] {
-            let sampled = with_sampled_errors(history, 250);
-            assert_eq!(sampled.health(), TrafficHealth::Unknown, "{history}");
-            assert!(!sampled.serves_none(), "{history}");
-        }
-        assert_eq!(with_sampled_errors("xxxxxx", 250).health(), TrafficHealth::Failing);
-        assert!(with_sampled_errors("444444", 250).serves_none());
-    }
-
-    #[test]
-    fn completely_logged_failures_are_an_outage_while_other_errors_are_sampled() {
-        let beside_flood = RuleRequests {
-            error_sampling: 250,
-            ..requests("xxx")
-        };
-        assert_eq!(beside_flood.health(), TrafficHealth::Failing);
     }
 
     #[test]

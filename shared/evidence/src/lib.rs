@@ -15,6 +15,8 @@ pub mod counters;
 pub mod grpc_status;
 pub mod health;
 pub mod history;
+pub mod incidents;
+pub mod judge;
 pub mod live;
 pub mod login_failure;
 pub mod processes;

@@ -589,7 +589,7 @@ catalogue! {
     ROUTES_FAIL = 5120, Warning, "Requests to Routes of the Gateway fail",
         Envoy, Lasting, Mistake, rests on [], means [],
         "The Gateway works, and recent requests to some of its Routes fail.",
-        "Run `kubectl gateway status -A`, which lists each Route with its cause.";
+        "Run `kubectl gateway status -A`, which lists each cause.";
     CONNECTIONS_FAIL = 5121, Warning, "Connections fail before their first request",
         Envoy, Lasting, OftenIntended, rests on [], means [],
         "Most recent connections to the listener end at the PROXY protocol header, the server name (SNI) or the TLS \
@@ -611,7 +611,7 @@ catalogue! {
         "Fix or remove the endpoint, or let outlier detection (`healthCheck.passive`) eject it.";
     NOT_RECOVERED = 5125, Warning, "No request has succeeded since an outage",
         Envoy, Lasting, Mistake, rests on [], means [],
-        "The rule's last requests failed, and it has had no traffic since.",
+        "The rule's last requests failed, and none has shown the effect of the change since then.",
         "Send a request, for example with `kubectl gateway trace URL --live`. The warning ends when one succeeds.";
     SCRIPT_FAILS = 5126, Warning, "A Lua script fails",
         Envoy, Lasting, Mistake, rests on [], means [],
@@ -648,7 +648,7 @@ catalogue! {
         "Undo the change that came before. `kubectl gateway logs --failed` shows the requests.";
     TRAFFIC_STOPPED = 5133, Warning, "Steady traffic has stopped",
         Envoy, Lasting, OftenIntended, rests on [], means [],
-        "Requests arrived steadily within the last hour, and now none or hardly any does.",
+        "Requests arrived steadily for at least 15 minutes, and now none or hardly any does.",
         "Check DNS, the load balancer and the clients, and whether another Route takes the requests.";
     NEAR_TIMEOUT = 5134, Warning, "Many requests come close to their timeout",
         Envoy, Lasting, OftenIntended, rests on [], means [],

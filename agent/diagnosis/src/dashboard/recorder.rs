@@ -80,7 +80,7 @@ async fn poll_traffic(recording: std::sync::Weak<Mutex<Recording>>, service: Exp
 
 /// The objects whose traffic the history lacks.
 fn objects_without_history(service: &ExplainService) -> Filter {
-    if service.evidence.request_log.is_none() {
+    if service.evidence.request_log().is_none() {
         return traffic_filter();
     }
     Filter {

@@ -8,10 +8,11 @@ use gateway_findings::report::Severity;
 use gateway_translate::engine::assembly::RouteId;
 use tokio::sync::watch;
 
+use super::causes::CauseLabels;
 use super::problems::Problem;
 use super::state::PagingState;
 
-/// The most Routes that have a series of their own.
+/// The most Routes that have a series of their own, and the most causes of each level.
 const MAX_ROUTE_SERIES: usize = 100;
 
 /// What the gauges show.
@@ -21,6 +22,8 @@ pub(super) struct GaugeValues {
     counts: BTreeMap<(Arc<str>, Severity), u32>,
     /// The Routes that have a series: those with an error first.
     routes: Vec<(RouteId, Problem)>,
+    /// How many Routes each cause has at a level, or at a worse one.
+    causes: Vec<(CauseLabels, Severity, u32)>,
 }
 
 impl GaugeValues {
@@ -37,7 +40,25 @@ impl GaugeValues {
                 values.routes.push((route.clone(), problem.clone()));
             }
         }
+        for (severity, groups) in [(Severity::Error, &state.failing), (Severity::Warning, &state.degraded)] {
+            for (labels, size) in groups.sizes().into_iter().take(MAX_ROUTE_SERIES) {
+                values.causes.push((labels.clone(), severity, size));
+            }
+        }
         values
+    }
+
+    fn cause_samples(&self) -> Vec<GaugeSample> {
+        let mut samples = Vec::new();
+        for (CauseLabels { route, culprit }, severity, size) in &self.causes {
+            let sample = GaugeSample::new(f64::from(*size))
+                .with("kind", route.kind.kind())
+                .with("route", &route.key.to_string())
+                .with("cause", culprit)
+                .with("level", level(*severity));
+            samples.push(sample);
+        }
+        samples
     }
 
     fn count_samples(&self) -> Vec<GaugeSample> {
@@ -85,6 +106,12 @@ pub(super) fn register(metrics: &Metrics) -> watch::Sender<GaugeValues> {
         "1 for each Route whose traffic has an error or a warning, up to a limit",
         move || values.borrow().route_samples(),
     );
+    let causes = sender.subscribe();
+    metrics.sample(
+        "gateway_traffic_incident_routes",
+        "Routes whose traffic has a problem with one cause, of this level or a worse one",
+        move || causes.borrow().cause_samples(),
+    );
     sender
 }
 
@@ -107,6 +134,7 @@ mod tests {
         for line in [
             r#"gateway_routes_with_traffic_problem{fleet="shop/edge",level="error"} 150"#,
             r#"gateway_route_traffic_problem{kind="HTTPRoute",route="shop/route-0",level="error",code="EGX-5108"} 1"#,
+            r#"_incident_routes{kind="HTTPRoute",route="shop/route-0",cause="Service shop/db",level="error"} 150"#,
         ] {
             assert!(text.contains(line), "{line} is not in\n{text}");
         }

@@ -1,6 +1,8 @@
 //! Judges the traffic of all Routes in rounds, and reports problems as gauges, Events and log lines. Only the leader
 //! does, for all replicas. It reads the request log, and queries no Envoy.
 
+mod alarms;
+mod causes;
 mod gauges;
 mod problems;
 mod state;
@@ -12,7 +14,6 @@ use std::time::{Duration, Instant};
 
 use gateway_agent_controller::translation::LatestTranslation;
 use gateway_agent_support::metrics::Metrics;
-use gateway_evidence::history::HISTORY_SECONDS;
 use gateway_evidence::requests::RequestScope;
 use gateway_findings::report::Severity;
 use gateway_findings::shell::ShellCommand;
@@ -21,15 +22,15 @@ use gateway_pipeline::PipelineOutput;
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::sources::Sources;
 use gateway_reports::facts::visibility::VisibleObjects;
-use gateway_reports::traffic::problems::routes_with_unknown_health;
 use kube::runtime::events::EventType;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tracing::{error, info, warn};
 
-use self::gauges::GaugeValues;
-use self::problems::{Problem, Round};
-use self::state::{Announcement, PagingState};
+pub use self::alarms::TrafficAlarms;
+use self::problems::Problem;
+pub use self::problems::Round;
+use self::state::Announcement;
 use crate::events::{Publisher, RouteEvent};
 use crate::evidence::EvidenceSources;
 
@@ -56,10 +57,10 @@ pub struct Pager {
 impl Pager {
     /// Registers the gauges, and returns the task.
     pub fn start(self, metrics: &Metrics) -> impl Future<Output = ()> + Send + use<> {
-        self.run(gauges::register(metrics))
+        self.run(TrafficAlarms::new(metrics))
     }
 
-    async fn run(mut self, gauges: watch::Sender<GaugeValues>) {
+    async fn run(mut self, mut alarms: TrafficAlarms) {
         let mut is_leader = self.is_leader.clone();
         while is_leader.wait_for(|leads| *leads).await.is_ok() {
             let lost_lead = async {
@@ -69,18 +70,17 @@ impl Pager {
                 }
             };
             tokio::select! {
-                () = self.lead(&gauges) => {}
+                () = self.lead(&mut alarms) => {}
                 () = lost_lead => {}
             }
-            gauges.send_replace(GaugeValues::default());
+            alarms.clear();
         }
         // The election ends when the agent stops.
         std::future::pending::<()>().await;
     }
 
     /// Runs rounds for ever.
-    async fn lead(&mut self, gauges: &watch::Sender<GaugeValues>) {
-        let mut state = PagingState::default();
+    async fn lead(&mut self, alarms: &mut TrafficAlarms) {
         let mut pause = MIN_PAUSE;
         // When the last round began, if it saw all traffic and left nothing open.
         let mut calm_round: Option<Instant> = None;
@@ -101,8 +101,8 @@ impl Pager {
             pause = work.saturating_mul(PAUSE_PER_WORK).clamp(MIN_PAUSE, MAX_PAUSE);
 
             let now = Instant::now();
-            state.update(&round, |route| outcome.translation.routes.contains_key(route), now);
-            gauges.send_replace(GaugeValues::of(&state));
+            alarms.update(&round, outcome, now);
+            let state = &mut alarms.state;
             for announcement in state.take_announcements(now) {
                 let route = announcement.route.clone();
                 let event = route_event(announcement, round.short_history);
@@ -169,18 +169,12 @@ async fn judge(evidence: &EvidenceSources, outcome: &PipelineOutput) -> Round {
         routes: None,
     };
     let live = evidence.traffic_only(&scope).await;
-    let history = live.history.as_ref();
-    let complete_seconds = history.map(|history| history.now.saturating_sub(history.since) / 1000);
+
     // Those who read a Route's Events may not be allowed to list other objects.
     let visible = VisibleObjects::Only(BTreeSet::new());
     let sources = Sources::default();
     let context = ExplainContext::new(outcome, &sources, Some(&live)).with_visibility(visible);
-    Round {
-        problems: problems::find(&context),
-        has_gaps: !live.request_gaps.is_empty(),
-        unknown: routes_with_unknown_health(&context),
-        short_history: complete_seconds.filter(|seconds| *seconds < HISTORY_SECONDS),
-    }
+    Round::of(&context)
 }
 
 /// The output of `future`, and the time that it took without its waits.
@@ -211,6 +205,8 @@ fn route_event(Announcement { route, problem }: Announcement, short_history: Opt
         severity,
         code,
         cause,
+        culprit: _,
+        awaits_request: _,
         fleets: _,
     }) = problem
     else {

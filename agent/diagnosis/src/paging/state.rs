@@ -6,10 +6,13 @@ use std::time::{Duration, Instant};
 use gateway_findings::report::Severity;
 use gateway_translate::engine::assembly::RouteId;
 
+use super::causes::CauseGroups;
 use super::problems::{Problem, Round};
 
 /// How long a Route must be better before that counts. A problem that comes and goes is therefore one problem.
 const RECOVERY: Duration = Duration::from_mins(1);
+/// How long an error must have been a warning before that counts. It is shorter than the `for` of the alert.
+const LOWER_LEVEL: Duration = Duration::from_mins(2);
 /// How often a problem that lasts is announced again. Events are kept for an hour.
 const REPEAT_INTERVAL: Duration = Duration::from_mins(50);
 /// The most announcements in one [`WINDOW`]. The others wait.
@@ -30,6 +33,10 @@ pub(super) struct PagingState {
     routes: BTreeMap<RouteId, RouteState>,
     /// When the announcements of the last [`WINDOW`] were made.
     announced_at: Vec<Instant>,
+    /// The Routes with an error.
+    pub(super) failing: CauseGroups,
+    /// The Routes with an error or a warning, so that a change of level changes no group.
+    pub(super) degraded: CauseGroups,
 }
 
 #[derive(Debug, Default)]
@@ -38,8 +45,8 @@ struct RouteState {
     problem: Option<Problem>,
     /// Whether the previous round found a problem.
     was_found: bool,
-    /// Since when every round has found less than `problem`.
-    better_since: Option<Instant>,
+    /// When a round last found `problem`, or could not exclude it.
+    confirmed: Option<Instant>,
     /// The severity that was last announced, and when; `None` after a recovery.
     announced: Option<(Severity, Instant)>,
     /// Whether the last announcement couldn't be written.
@@ -54,17 +61,21 @@ impl RouteState {
             self.problem = found
                 .filter(|found| was_found || found.severity == Severity::Error)
                 .cloned();
+            self.confirmed = Some(now);
             return;
         };
 
-        if found.is_some_and(|found| found.severity <= current.severity) {
+        let delay = if found.is_some() { LOWER_LEVEL } else { RECOVERY };
+        let is_overdue = self
+            .confirmed
+            .is_none_or(|confirmed| now.saturating_duration_since(confirmed) > delay);
+        let is_as_bad = found.is_some_and(|found| found.severity <= current.severity);
+        // Only a success ends an outage, and no change.
+        if found.is_some_and(|found| found.awaits_request) || (has_gaps && !is_as_bad) {
+            self.confirmed = Some(now);
+        } else if is_as_bad || is_overdue {
             self.problem = found.cloned();
-            self.better_since = None;
-        } else if has_gaps {
-            self.better_since = None;
-        } else if now.saturating_duration_since(*self.better_since.get_or_insert(now)) >= RECOVERY {
-            self.problem = found.cloned();
-            self.better_since = None;
+            self.confirmed = Some(now);
         }
     }
 
@@ -93,6 +104,17 @@ impl PagingState {
             state.update(round.problems.get(route), has_gaps, now);
             exists(route) && (state.was_found || state.problem.is_some() || state.has_changed())
         });
+
+        let problems = self
+            .routes
+            .iter()
+            .filter_map(|(route, state)| Some((route, state.problem.as_ref()?)));
+        self.failing.update(
+            problems
+                .clone()
+                .filter(|(_, problem)| problem.severity == Severity::Error),
+        );
+        self.degraded.update(problems);
     }
 
     /// Whether no Route has a problem, is suspected of one, or has an announcement to come.
@@ -160,6 +182,8 @@ pub(super) mod tests {
                 severity,
                 code: "EGX-5108".to_owned(),
                 cause: "the backend responds with 500".to_owned(),
+                culprit: "Service shop/db".to_owned(),
+                awaits_request: false,
                 fleets: ["shop/edge".into()].into(),
             };
             round.problems.insert(route, problem);
@@ -233,6 +257,19 @@ pub(super) mod tests {
     fn problem_that_comes_and_goes_is_announced_once() {
         let flapping = [(1, ERROR), (2, WARNING), (3, None)].repeat(20);
         assert_eq!(announced(phases(&flapping)), [(0, ERROR)]);
+    }
+
+    #[test]
+    fn outage_stays_an_error_while_no_request_has_ended_since_a_change() {
+        let mut rounds = phases(&[(1, ERROR), (30, WARNING)]);
+        for problem in rounds.iter_mut().skip(1).flat_map(|round| round.problems.values_mut()) {
+            problem.awaits_request = true;
+        }
+        assert_eq!(announced(rounds), [(0, ERROR)]);
+        assert_eq!(
+            announced(phases(&[(1, ERROR), (30, WARNING)])),
+            [(0, ERROR), (130, WARNING)]
+        );
     }
 
     #[test]

@@ -1,3 +1,5 @@
+//! Hand-overs and checkpoints on a fake clock.
+
 use std::time::Duration;
 
 use gateway_agent_controller::translation::PublishedTranslation;

@@ -29,7 +29,7 @@ pub const REMOVED_RULES: usize = 9999;
 pub struct TrafficHistory {
     /// The time of the query, in milliseconds.
     pub now: u64,
-    /// From when on it is complete, in milliseconds: when a replica last started or left, or an hour ago. Earlier
+    /// From when on it is complete, in milliseconds: when it began or last lost a part, or an hour ago. Earlier
     /// intervals may lack requests, so they show no silence.
     pub since: u64,
     /// Each rule and listener that had traffic, named as in [`RecentRequests`](crate::requests::RecentRequests). It

@@ -2,12 +2,14 @@
 
 use std::fmt;
 
-use super::failures::{are_notable, failure_share};
+use super::episodes::{MIN_FAILURES, are_notable, failure_share};
 use super::latency::{LatencyRise, latency_rise};
-use super::outcomes::{MIN_GAIN, is_same_outcome, outcome_share};
-use super::shares::describe_percent;
+use super::outcomes::{HARMLESS_EXTRA, MIN_GAIN, is_same_outcome, outcome_share};
+use super::series::ExpectedCounts;
+use super::shares::{Share, describe_percent};
 use crate::cause::{Cause, CauseEffect};
 use crate::history::{OutcomeKey, TrafficCounts};
+use crate::judge::Judge;
 
 /// The fewest logged requests in each period that can show that nothing got worse.
 pub const MIN_REQUESTS: u64 = 20;
@@ -68,48 +70,67 @@ impl fmt::Display for Regression {
     }
 }
 
-/// Compares the shares and the latency of `after` with those of `before`. A lower rate is no regression.
-pub fn compare(before: &Period, after: &Period) -> Comparison {
-    let before = &before.counts;
-    let after = &after.counts;
-    let regression = |outcome: Option<OutcomeKey>, earlier: u64, later: u64| Regression::Share {
-        outcome,
-        before: (earlier, before.total().estimated),
-        after: (later, after.total().estimated),
-    };
-    let mut regressions = Vec::new();
+impl Judge {
+    /// Compares the shares and the latency of `after` with those of `before`. A lower rate is no regression.
+    pub fn compare(&self, before: &Period, after: &Period) -> Comparison {
+        let earlier_seconds = before.seconds;
+        let seconds = after.seconds;
+        let tries = self.tries(0);
+        let evidence = EVIDENCE + tries.ln();
+        let before = &before.counts;
+        let after = &after.counts;
+        let regression = |outcome: Option<OutcomeKey>, earlier: u64, later: u64| Regression::Share {
+            outcome,
+            before: (earlier, before.total().estimated),
+            after: (later, after.total().estimated),
+        };
+        let mut regressions = Vec::new();
 
-    // Failures where there were none need no further evidence.
-    let earlier = failure_share(before);
-    let later = failure_share(after);
-    let has_risen = later.evidence_above(earlier, 1) >= EVIDENCE && later.odds() >= 1.5 * earlier.odds();
-    if are_notable(later, earlier, 1) && (earlier.part.logged == 0 || has_risen) {
-        regressions.push(regression(None, earlier.part.estimated, later.part.estimated));
-    }
+        // Failures where there were none need no further evidence.
+        let earlier = failure_share(before);
+        let later = failure_share(after);
+        let has_risen = later.evidence_above(earlier) >= evidence && later.odds() >= 1.5 * earlier.odds();
+        if are_notable(later, earlier, tries) && (earlier.part.logged == 0 || has_risen) {
+            regressions.push(regression(None, earlier.part.estimated, later.part.estimated));
+        }
 
-    let mut outcomes: Vec<OutcomeKey> = Vec::new();
-    for key in after.others.keys() {
-        let is_judged = matches!(key.cause.effect(), CauseEffect::Answer | CauseEffect::Refusal);
-        if is_judged && !outcomes.iter().any(|known| is_same_outcome(*known, *key)) {
-            outcomes.push(*key);
+        let mut outcomes: Vec<OutcomeKey> = Vec::new();
+        for key in after.others.keys() {
+            let is_judged = matches!(key.cause.effect(), CauseEffect::Answer | CauseEffect::Refusal);
+            if is_judged && !outcomes.iter().any(|known| is_same_outcome(*known, *key)) {
+                outcomes.push(*key);
+            }
+        }
+        for key in outcomes {
+            let earlier = outcome_share(key, before);
+            let later = outcome_share(key, after);
+            let is_far_higher =
+                later.fraction() >= earlier.fraction() + MIN_GAIN && later.odds() >= 3.0 * earlier.odds();
+            let is_scan = key.cause != Cause::RateLimited
+                && (self.ignores_extra_requests || later.fraction() < HARMLESS_EXTRA)
+                && ExpectedCounts::new(earlier, earlier_seconds, seconds).is_exceeded_only_by_part(earlier, later);
+            if is_far_higher && !is_scan && later.evidence_above(earlier) >= evidence {
+                regressions.push(regression(Some(key), earlier.part.estimated, later.part.estimated));
+            }
+        }
+        regressions.extend(latency_rise(before, after, evidence).map(Regression::Latency));
+
+        if !regressions.is_empty() {
+            Comparison::Worse(regressions)
+        } else if before.total().logged.min(after.total().logged) < MIN_REQUESTS {
+            Comparison::TooLittleTraffic
+        } else {
+            Comparison::NoWorse
         }
     }
-    for key in outcomes {
-        let earlier = outcome_share(key, before);
-        let later = outcome_share(key, after);
-        let is_far_higher = later.fraction() >= earlier.fraction() + MIN_GAIN && later.odds() >= 3.0 * earlier.odds();
-        if is_far_higher && later.evidence_above(earlier, 1) >= EVIDENCE {
-            regressions.push(regression(Some(key), earlier.part.estimated, later.part.estimated));
-        }
-    }
-    regressions.extend(latency_rise(before, after, EVIDENCE).map(Regression::Latency));
 
-    if !regressions.is_empty() {
-        Comparison::Worse(regressions)
-    } else if before.total().logged.min(after.total().logged) < MIN_REQUESTS {
-        Comparison::TooLittleTraffic
-    } else {
-        Comparison::NoWorse
+    /// Whether the failures among `counts` are too many, if there is no earlier traffic to compare with.
+    pub fn fails_without_past(&self, counts: &TrafficCounts) -> bool {
+        let share = failure_share(counts);
+        if self.has_many_routes() {
+            return are_notable(share, Share::default(), self.tries(0));
+        }
+        share.part.logged >= MIN_FAILURES && 100 * share.part.estimated >= counts.total().estimated
     }
 }
 
@@ -117,6 +138,7 @@ pub fn compare(before: &Period, after: &Period) -> Comparison {
 mod tests {
     use super::*;
     use crate::history::SampledCount;
+    use crate::questions::compare;
 
     /// `served` requests that took `milliseconds`, and `count` from the backend with `status`.
     fn period(served: u64, milliseconds: u64, status: u16, count: u64) -> Period {

@@ -2,10 +2,12 @@
 //! gateway refuses a large share and there is no past to compare with.
 
 use super::failures::{APPLY_MILLISECONDS, LOG_DELAY_MILLISECONDS};
-use super::series::{Rise, Series};
+use super::series::{CLIENT_JOB_SECONDS, Rise, Series};
 use super::shares::{LONG_RUN, NEARLY_ALL_PERCENT, NOTABLE_PERCENT, Share, is_at_least_percent};
+use super::visits::Arrivals;
 use crate::cause::{Cause, CauseEffect};
 use crate::history::{OutcomeKey, TrafficCounts};
+use crate::judge::Judge;
 use crate::requests::{MIN_STREAK, OutcomeGroup, RequestOutcome, RuleRequests};
 
 /// The fraction of the requests by which an outcome has to rise.
@@ -14,6 +16,10 @@ pub(super) const MIN_GAIN: f64 = 0.05;
 const STEADY_SECONDS: u64 = 90;
 /// The share of all requests without a success, in percent, from which an outcome is one of the main reasons.
 const MAIN_REASON_PERCENT: u64 = 25;
+/// The evidence that the usual successes are missing. Only the few Routes with an unusual outcome are tested.
+const DISPLACEMENT_EVIDENCE: f64 = 9.0;
+/// The fraction of the requests up to which an outcome of additional requests is harmless, whoever sends them.
+pub(super) const HARMLESS_EXTRA: f64 = 0.25;
 
 /// What is wrong with an outcome.
 #[derive(Clone, Debug)]
@@ -31,7 +37,7 @@ pub enum OutcomeSymptom {
 pub struct OutcomeConcern {
     /// What is wrong with it.
     pub symptom: OutcomeSymptom,
-    /// Whether it affects only a few clients or strangers, while the others are served as before.
+    /// Whether nothing shows that it affects more than a few clients or strangers. It is then only a remark.
     pub spares_usual_clients: bool,
 }
 
@@ -96,41 +102,142 @@ impl OutcomeGroup {
     }
 }
 
-/// Judges `group`, one of the outcomes of `requests` that is no failure. `pasts` are the series of the whole rule or
-/// listener, and then of the group's backend; none if there is no history.
-pub fn judge_outcome(group: &OutcomeGroup, requests: &RuleRequests, pasts: &[Series<'_>]) -> Option<OutcomeConcern> {
-    if matches!(group.cause().effect(), CauseEffect::Failure | CauseEffect::Neutral) || is_fixed(group, requests) {
-        return None;
-    }
-    let key = group.key();
-    let rise = pasts
-        .iter()
-        .find_map(|series| series.find_rise(MIN_GAIN, |counts| outcome_share(key, counts)));
-    let is_intermittent = rise.as_ref().is_some_and(|rise| rise.is_intermittent);
-    if has_ended(group, requests) && !is_intermittent {
-        return None;
+impl Judge {
+    /// Judges `group`, one of the outcomes of `requests` that is no failure. `pasts` are the series of the whole rule or
+    /// listener, and then of the group's backend; none if there is no history.
+    pub fn outcome(
+        &self,
+        group: &OutcomeGroup,
+        requests: &RuleRequests,
+        pasts: &[Series<'_>],
+    ) -> Option<OutcomeConcern> {
+        let is_judged = matches!(group.cause().effect(), CauseEffect::Answer | CauseEffect::Refusal);
+        if !is_judged || requests.is_sampled() || is_fixed(group, requests) {
+            return None;
+        }
+
+        let key = group.key();
+        let rise = pasts
+            .iter()
+            .find_map(|series| series.find_rise(self, MIN_GAIN, |counts| outcome_share(key, counts)));
+        let is_intermittent = rise.as_ref().is_some_and(|rise| rise.is_intermittent);
+        if has_ended(group, requests) && !is_intermittent {
+            return None;
+        }
+
+        let whole = pasts.first();
+        let is_limit = hits_only_some_requests(group, requests);
+        if let Some(rise) = rise {
+            let is_unproven = whole.is_some_and(|series| self.may_be_scan(key, series, rise.onset, Some(&rise)));
+            return Some(OutcomeConcern {
+                spares_usual_clients: (is_unproven || is_harmless(&rise, group, requests)) && !is_limit,
+                symptom: OutcomeSymptom::Rose(Box::new(rise)),
+            });
+        }
+
+        let mut is_unproven = whole
+            .is_some_and(|series| self.may_be_scan(key, series, series.now.saturating_sub(group.first / 1000), None));
+        let symptom = if is_main_reason(group, requests) {
+            OutcomeSymptom::NoSuccess
+        } else if is_limit || cuts_many_responses(group, requests) {
+            OutcomeSymptom::TurnsAway
+        } else if is_large_refusal(group, requests) && !whole.is_some_and(has_steady_past) {
+            // It may have been steady before the history began.
+            is_unproven |= self.has_unseen_past;
+            OutcomeSymptom::TurnsAway
+        } else {
+            return None;
+        };
+        Some(OutcomeConcern {
+            symptom,
+            spares_usual_clients: (is_unproven || is_of_few_clients(group, requests)) && !is_limit,
+        })
     }
 
-    if let Some(rise) = rise {
-        return Some(OutcomeConcern {
-            spares_usual_clients: is_harmless(&rise, group, requests) && !hits_only_some_requests(group, requests),
-            symptom: OutcomeSymptom::Rose(Box::new(rise)),
-        });
+    /// The rise of the outcome `key` at the end of `series`, if it is a problem. The intervals don't show the clients.
+    pub(crate) fn harmful_rise(&self, key: OutcomeKey, series: &Series<'_>) -> Option<Rise> {
+        let rise = series.find_rise(self, MIN_GAIN, |counts| outcome_share(key, counts))?;
+        let is_spared = is_harmless(&rise, &OutcomeGroup::from_key(key), &RuleRequests::default())
+            || self.may_be_scan(key, series, rise.onset, Some(&rise));
+        (!is_spared).then_some(rise)
     }
-    let is_steady = pasts.first().is_some_and(has_steady_past);
-    let symptom = if is_main_reason(group, requests) {
-        OutcomeSymptom::NoSuccess
-    } else if hits_only_some_requests(group, requests)
-        || cuts_many_responses(group, requests)
-        || (!is_steady && is_large_refusal(group, requests))
-    {
-        OutcomeSymptom::TurnsAway
-    } else {
-        return None;
+
+    /// Whether the requests with the outcome `key` since `onset` may be those of a scanner or of one lost visitor.
+    fn may_be_scan(&self, key: OutcomeKey, series: &Series<'_>, onset: u64, rise: Option<&Rise>) -> bool {
+        if !self.suspects_clients(onset) || is_outcome_of_limit(key) || series.intervals.is_empty() {
+            return false;
+        }
+        let last_success = series
+            .intervals
+            .iter()
+            .rfind(|interval| interval.counts.succeeded.estimated > 0);
+        let is_tried_in_vain = self
+            .edit_on_trial(series.now)
+            .is_some_and(|edit| last_success.is_none_or(|interval| interval.end() <= edit));
+        // The recent requests of a quiet rule begin anew with each visit.
+        let unserved_since = match (rise, last_success) {
+            (None, Some(interval)) => onset.min(interval.end()),
+            _ => onset,
+        };
+        let needed = if self.follows_change(onset) {
+            DISPLACEMENT_EVIDENCE / 3.0
+        } else {
+            DISPLACEMENT_EVIDENCE
+        };
+        if is_tried_in_vain || evidence_of_displacement(key, series, unserved_since) >= needed {
+            return false;
+        }
+
+        let is_unusual = match rise {
+            Some(rise) => !rise.is_extra_traffic && onset + CLIENT_JOB_SECONDS <= series.now,
+            None => last_success.is_none(),
+        };
+        !(is_unusual && has_lasted(key, series, rise.map_or(0.0, |rise| rise.fraction / 3.0)))
+    }
+}
+
+/// Whether `key` is the outcome of a limit or timeout, which a scanner's small requests don't reach.
+const fn is_outcome_of_limit(key: OutcomeKey) -> bool {
+    matches!(key.status, 413 | 429 | 431)
+        || matches!(
+            key.cause,
+            Cause::ConnectionLimit | Cause::ClientGaveUp | Cause::StalledStream | Cause::Replaced
+        )
+}
+
+/// The evidence that the usual requests have been missing since `onset`, and those with the outcome `key` took their place.
+fn evidence_of_displacement(key: OutcomeKey, series: &Series<'_>, onset: u64) -> f64 {
+    // Successes that an outage took aren't missing because of this outcome.
+    let others = |counts: &TrafficCounts| {
+        outcome_share(key, counts).rest.estimated + counts.with_effect(CauseEffect::Failure).estimated
     };
-    Some(OutcomeConcern {
-        symptom,
-        spares_usual_clients: is_of_few_clients(group, requests) && !hits_only_some_requests(group, requests),
+    let first = series.intervals.iter().find(|interval| interval.end() > onset);
+    let from = first.map_or(onset, |interval| interval.start.min(onset));
+    let usual = Arrivals::before(series.intervals, from, others);
+    let seconds = series.now.saturating_sub(from);
+    let since = series.between(from, u64::MAX);
+    let missing = usual.expected_in(seconds) - others(&since) as f64;
+    // A fifth may be missing because of the time of day.
+    if missing < usual.expected_in(seconds) / 5.0 || missing > 3.0 * outcome_share(key, &since).part.estimated as f64 {
+        return 0.0;
+    }
+    // A scan after the last visitor has left didn't take that visitor's place.
+    let middle = from + seconds / 2;
+    for half in [series.between(from, middle), series.between(middle, u64::MAX)] {
+        if 5 * outcome_share(key, &half).part.estimated < outcome_share(key, &since).part.estimated {
+            return 0.0;
+        }
+    }
+    usual.evidence_of_drop(others(&since), seconds)
+}
+
+/// Whether several requests, and more than `fraction` of all, had the outcome `key` in each minute that a scan can take.
+fn has_lasted(key: OutcomeKey, series: &Series<'_>, fraction: f64) -> bool {
+    let end = series.now - series.now % 60;
+    let mut minutes = (end.saturating_sub(CLIENT_JOB_SECONDS)..end).step_by(60);
+    minutes.all(|start| {
+        let share = outcome_share(key, &series.between(start, start + 60));
+        share.fraction() > fraction && share.part.estimated >= MIN_STREAK as u64
     })
 }
 
@@ -194,14 +301,12 @@ fn hits_only_some_requests(group: &OutcomeGroup, requests: &RuleRequests) -> boo
         (Cause::PreflightRefused, _) => {
             let refused = count_where(requests, |other| other.cause() == Cause::PreflightRefused);
             let allowed = count_where(requests, |other| other.cause() == Cause::Preflight);
-            refused >= requests.scaled_for_errors(MIN_STREAK as u64)
-                && is_at_least_percent(refused, refused + allowed, NEARLY_ALL_PERCENT)
+            refused >= MIN_STREAK as u64 && is_at_least_percent(refused, refused + allowed, NEARLY_ALL_PERCENT)
         }
         (Cause::RequestBody | Cause::RequestHeaders | Cause::NotUpgraded | Cause::UpgradeRefused, _)
         | (Cause::ClientError, 413 | 431)
         | (Cause::NoRoute, 421) => {
-            let is_more_than_stray =
-                count >= requests.scaled_for_errors(3) || (requests.succeeded == 0 && !requests.is_sampled());
+            let is_more_than_stray = count >= 3 || requests.succeeded == 0;
             is_more_than_stray && is_at_least_percent(count, requests.total(), NOTABLE_PERCENT)
         }
         _ => false,
@@ -220,7 +325,7 @@ fn cuts_many_responses(group: &OutcomeGroup, requests: &RuleRequests) -> bool {
         return false;
     }
     let count = count_where(requests, is_cut);
-    count >= requests.scaled_for_errors(3) && is_at_least_percent(count, requests.total(), 30)
+    count >= 3 && is_at_least_percent(count, requests.total(), 30)
 }
 
 /// Whether a limit or check of the gateway, or the clients' own patience, ends a large share of `requests`.
@@ -234,7 +339,7 @@ fn is_large_refusal(group: &OutcomeGroup, requests: &RuleRequests) -> bool {
         _ => return false,
     };
     let count = count_where(requests, |other| is_same_outcome(other.key(), group.key()));
-    count >= requests.scaled_for_errors(2 * MIN_STREAK as u64) && is_at_least_percent(count, requests.total(), percent)
+    count >= 2 * MIN_STREAK as u64 && is_at_least_percent(count, requests.total(), percent)
 }
 
 /// Whether a few clients send the requests of `group`, and at least as many others are served.
@@ -255,7 +360,7 @@ fn is_harmless(rise: &Rise, group: &OutcomeGroup, requests: &RuleRequests) -> bo
     }
     let strangers = group.clients.without(requests.clients).count();
     let is_from_strangers = requests.clients.count() > 0 && 2 * strangers > group.clients.count();
-    is_from_strangers || rise.fraction < 0.25
+    is_from_strangers || rise.fraction < HARMLESS_EXTRA
 }
 
 #[cfg(test)]
@@ -287,7 +392,7 @@ mod tests {
         for details in ["response_timeout", "stream_idle_timeout"] {
             for (count, is_concern) in [(20, true), (4, false)] {
                 let (group, requests) = stalled(details, count);
-                let concern = judge_outcome(&group, &requests, &[]);
+                let concern = Judge::default().outcome(&group, &requests, &[]);
                 assert_eq!(concern.is_some(), is_concern, "{count} of {details}");
             }
         }

@@ -1,7 +1,9 @@
 //! The intervals of a rule, backend, endpoint or listener, and the search for the time when a share of them rose.
 
 use super::shares::Share;
+use super::visits::Arrivals;
 use crate::history::{Interval, TrafficCounts};
+use crate::judge::Judge;
 use crate::requests::WINDOW_SECONDS;
 
 /// The least time that a rise is compared with, in seconds.
@@ -16,6 +18,8 @@ const MIN_ODDS_RATIO: f64 = 4.0;
 pub(super) const RISE_EVIDENCE: f64 = 8.0;
 /// The evidence that a lull within a rise needs.
 const LULL_EVIDENCE: f64 = 5.5;
+/// For how many seconds a scanner or a batch job is assumed to work on one Route.
+pub(super) const CLIENT_JOB_SECONDS: u64 = 5 * 60;
 
 /// The past of one object.
 #[derive(Clone, Copy, Debug)]
@@ -24,7 +28,7 @@ pub struct Series<'i> {
     pub intervals: &'i [Interval],
     /// The time of the query, in seconds since 1970.
     pub now: u64,
-    /// How many successes each logged one stands for at present; 0 or 1 if the log is complete.
+    /// Not read: the counts are exact.
     pub sampling: u64,
 }
 
@@ -53,6 +57,8 @@ pub struct Rise {
     pub before: TrafficCounts,
     /// The recent requests since then.
     pub present: TrafficCounts,
+    /// The end of its last high interval.
+    pub(crate) end: u64,
     /// Whether it comes and goes.
     pub(super) is_intermittent: bool,
     /// Whether its requests came on top of the usual traffic.
@@ -66,9 +72,7 @@ pub struct Rise {
 
 /// The high intervals after an onset, and the lulls that are too clear to be chance.
 struct Course {
-    /// The start of the last high interval.
-    last_high: u64,
-    /// The end of that interval.
+    /// The end of the last high interval.
     end: u64,
     /// The longest lull between high intervals, in seconds.
     longest_lull: u64,
@@ -78,7 +82,17 @@ struct Course {
     ends_in_lull: bool,
 }
 
-impl Series<'_> {
+impl<'i> Series<'i> {
+    /// `intervals` as of the second `now`.
+    #[doc(hidden)]
+    pub const fn new(intervals: &'i [Interval], now: u64) -> Self {
+        Self {
+            intervals,
+            now,
+            sampling: 1,
+        }
+    }
+
     /// The sum of the intervals that begin at or after `from`, and before `until`.
     pub fn between(&self, from: u64, until: u64) -> TrafficCounts {
         let mut sum = TrafficCounts::default();
@@ -121,7 +135,12 @@ impl Series<'_> {
 
     /// The likeliest rise, by at least the fraction `min_gain`, of the share that `divide` gives. Each interval is tried
     /// as the onset, so a long fault is still compared with the time before it.
-    pub(super) fn find_rise(&self, min_gain: f64, divide: impl Fn(&TrafficCounts) -> Share) -> Option<Rise> {
+    pub(super) fn find_rise(
+        &self,
+        judge: &Judge,
+        min_gain: f64,
+        divide: impl Fn(&TrafficCounts) -> Share,
+    ) -> Option<Rise> {
         let slices = self.slices(divide);
         let first_start = slices.first()?.start;
         let all = sum(&slices);
@@ -135,7 +154,7 @@ impl Series<'_> {
             let is_far_higher =
                 after.fraction() >= before.fraction() + min_gain && after.odds() >= MIN_ODDS_RATIO * before.odds();
             if has_past && has_lasted && is_far_higher {
-                candidates.push((after.evidence_above(before, self.sampling), index));
+                candidates.push((after.evidence_above(before), index));
             }
             before.add(slice.share);
         }
@@ -144,6 +163,11 @@ impl Series<'_> {
         candidates.sort_by(|(left, _), (right, _)| right.total_cmp(left));
         candidates.into_iter().find_map(|(evidence, index)| {
             let (earlier, later) = slices.split_at_checked(index)?;
+            let onset = later.first()?.start;
+            let arrivals = Arrivals::before(self.intervals, onset, |counts| counts.total().estimated);
+            if evidence / arrivals.visit_size() < RISE_EVIDENCE + judge.tries(onset).ln() {
+                return None;
+            }
             self.confirm(earlier, later, evidence)
         })
     }
@@ -160,7 +184,7 @@ impl Series<'_> {
         let (_, recent) = later.split_at(later.partition_point(|slice| slice.start < recent_start));
         let last_lull = later.last()?.end.min(self.now).saturating_sub(course.end);
         let is_over = course.ends_in_lull && 2 * last_lull >= 3 * course.longest_period;
-        if course.last_high == onset || is_over || sum(recent).fraction() <= high {
+        if course.end < onset + MIN_RISE_SECONDS || is_over || sum(recent).fraction() <= high {
             return None;
         }
 
@@ -172,14 +196,14 @@ impl Series<'_> {
         }
 
         let expected = expected_counts(earlier, later.last()?.end.min(self.now).saturating_sub(onset));
-        let added = after.total() as f64 - expected.total;
-        let excess = after.total() as f64 * (after.fraction() - before.fraction());
+
         Some(Rise {
             onset,
             before: self.between(0, onset),
             present: self.between(recent_start, u64::MAX),
             is_intermittent: course.longest_lull > 0,
-            is_extra_traffic: added >= expected.noise.max(excess / 2.0) && added <= 1.5 * excess + expected.noise,
+            end: course.end,
+            is_extra_traffic: expected.is_exceeded_only_by_part(before, after),
             has_displaced_others: (after.rest.estimated as f64) < expected.rest - expected.noise,
             fraction: after.fraction(),
             evidence,
@@ -189,9 +213,8 @@ impl Series<'_> {
     /// The course of `slices`, which begin with one whose fraction is above `high`.
     fn course(&self, slices: &[Slice], high: f64) -> Course {
         let all = sum(slices);
-        let evidence_of = |lull: Share| all.without(lull).evidence_above(lull, self.sampling);
+        let evidence_of = |lull: Share| all.without(lull).evidence_above(lull);
         let mut course = Course {
-            last_high: 0,
             end: 0,
             longest_lull: 0,
             longest_period: 0,
@@ -211,7 +234,7 @@ impl Series<'_> {
                 course.longest_lull = course.longest_lull.max(slice.start.saturating_sub(course.end));
             }
             lull = Share::default();
-            course.last_high = slice.start;
+
             course.end = slice.end;
         }
         course.ends_in_lull = evidence_of(lull) >= LULL_EVIDENCE;
@@ -246,11 +269,31 @@ fn has_seen(earlier: &[Slice], raised: Share, seconds: u64) -> bool {
 }
 
 /// How many requests a period would have at an earlier rate.
-struct ExpectedCounts {
+pub(super) struct ExpectedCounts {
     total: f64,
     rest: f64,
     /// Three standard deviations of the total.
     noise: f64,
+}
+
+impl ExpectedCounts {
+    /// The counts of `seconds`, at the rate that `earlier` had in `earlier_seconds`.
+    pub(super) fn new(earlier: Share, earlier_seconds: u64, seconds: u64) -> Self {
+        let scale = seconds as f64 / earlier_seconds.max(1) as f64;
+        let total = earlier.total() as f64 * scale;
+        Self {
+            total,
+            rest: earlier.rest.estimated as f64 * scale,
+            noise: 3.0 * (total * (1.0 + scale)).sqrt(),
+        }
+    }
+
+    /// Whether the requests by which the part has grown from `before` to `after` came on top of the expected ones.
+    pub(super) fn is_exceeded_only_by_part(&self, before: Share, after: Share) -> bool {
+        let added = after.total() as f64 - self.total;
+        let excess = after.total() as f64 * (after.fraction() - before.fraction());
+        added >= self.noise.max(excess / 2.0) && added <= 1.5 * excess + self.noise
+    }
 }
 
 /// The counts of `seconds` at the rate of `earlier`. Its first interval is left out, since traffic began within it.
@@ -264,12 +307,5 @@ fn expected_counts(earlier: &[Slice], seconds: u64) -> ExpectedCounts {
     };
     let mut share = sum(full);
     share.add(last.share);
-    let scale = seconds as f64 / last.end.saturating_sub(first.end).max(1) as f64;
-    let total = share.total() as f64 * scale;
-    let weight = share.total() as f64 / share.logged().max(1) as f64;
-    ExpectedCounts {
-        total,
-        rest: share.rest.estimated as f64 * scale,
-        noise: 3.0 * (total * weight * (1.0 + scale)).sqrt(),
-    }
+    ExpectedCounts::new(share, last.end.saturating_sub(first.end), seconds)
 }

@@ -46,7 +46,7 @@ pub(super) fn chance_of_at_least(seen: u64, expected: f64) -> f64 {
 }
 
 /// How many requests each entry of `count` stands for.
-pub(super) fn weight(count: SampledCount) -> f64 {
+fn weight(count: SampledCount) -> f64 {
     (count.estimated as f64 / count.logged.max(1) as f64).max(1.0)
 }
 
@@ -104,8 +104,8 @@ impl Share {
     }
 
     /// The evidence that its fraction is above that of `lower`, as a log-likelihood ratio. Chance gives 7 once in
-    /// 10,000 times. `sampling` is the weight of the successes, which matters if the log has none of them.
-    pub(super) fn evidence_above(self, lower: Self, sampling: u64) -> f64 {
+    /// 10,000 times.
+    pub(super) fn evidence_above(self, lower: Self) -> f64 {
         if lower.total() == 0 || self.fraction() <= lower.fraction() {
             return 0.0;
         }
@@ -115,7 +115,7 @@ impl Share {
 
         // A sample multiplies the variance. The weight of the rarer side matters more.
         let part_weight = weight(self.part).max(weight(lower.part));
-        let rest_weight = weight(self.rest).max(weight(lower.rest)).max(sampling as f64);
+        let rest_weight = weight(self.rest).max(weight(lower.rest));
         as_if_complete / (part_weight * (1.0 - both.fraction()) + rest_weight * both.fraction())
     }
 }
@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn a_few_weighted_entries_are_little_evidence_of_a_higher_share() {
-        assert!(share(250, 250, 1).evidence_above(share(50, 750, 1), 1) > 100.0);
-        assert!(share(250, 250, 250).evidence_above(share(50, 750, 250), 250) < 3.0);
+        assert!(share(250, 250, 1).evidence_above(share(50, 750, 1)) > 100.0);
+        assert!(share(250, 250, 250).evidence_above(share(50, 750, 250)) < 3.0);
     }
 }

@@ -1,8 +1,9 @@
 //! Has steady traffic stopped, or nearly so?
 
 use super::series::Series;
-use super::shares::{surprise, weight};
+use super::visits::Arrivals;
 use crate::history::{Interval, SampledCount};
+use crate::judge::Judge;
 
 /// For how long traffic must have been steady, in seconds. A person or a test sends a short burst, and then asks.
 const STEADY_SECONDS: u64 = 45;
@@ -14,6 +15,12 @@ const MAX_LOW_SECONDS: u64 = 15 * 60;
 const MIN_FACTOR: f64 = 6.0;
 /// The evidence that a drop needs.
 const DROP_EVIDENCE: f64 = 11.0;
+/// For how many minutes in a row traffic must have been dense for its end to be an incident.
+const DENSE_MINUTES: u64 = 15;
+/// The fewest requests in each of those minutes.
+const DENSE_REQUESTS: u64 = 20;
+/// For how many seconds such traffic must have been low.
+const STOPPED_SECONDS: u64 = 60;
 
 /// Traffic that has stopped, or has fallen to a small part.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -26,62 +33,74 @@ pub struct RateDrop {
     pub after: f64,
 }
 
-/// The drop of the rate of `series`, whose last request ended at `last_request`, in milliseconds since 1970.
-pub fn rate_drop(series: &Series<'_>, last_request: u64) -> Option<RateDrop> {
-    rate_drop_since(series, last_request, 0)
-}
-
-/// Like [`rate_drop`], for a series that may lack requests before `complete_since`, in milliseconds since 1970. Only
-/// the time after that can show a low rate.
-pub fn rate_drop_since(series: &Series<'_>, last_request: u64, complete_since: u64) -> Option<RateDrop> {
-    let complete_from = complete_since / 1000;
-    let mut in_complete_part = 0;
-    for interval in series.intervals {
-        if interval.end() > complete_from {
-            in_complete_part += interval.counts.total().estimated;
-        }
+impl Judge {
+    /// The drop of the rate of `series` after a long and dense past. Visits and batch jobs have none.
+    pub fn stopped_traffic(&self, series: &Series<'_>, last_request: u64) -> Option<RateDrop> {
+        let drop = self.rate_drop(series, last_request)?;
+        let onset = drop.onset / 1000;
+        let last_minute = onset.min(last_request / 1000) / 60;
+        let is_dense =
+            |minute: &u64| series.between(60 * minute, 60 * (minute + 1)).total().estimated >= DENSE_REQUESTS;
+        // The traffic may have ended early in its last minute.
+        let dense_minutes = (0..last_minute.saturating_sub(1)).rev().take_while(is_dense).count() as u64 + 1;
+        // A long job is dense too, but the history has the silence before it.
+        let known_minutes = last_minute.saturating_sub(self.complete_since / 60);
+        let has_long_past = dense_minutes >= DENSE_MINUTES.max(3 * known_minutes / 4);
+        (has_long_past && onset + STOPPED_SECONDS <= series.now).then_some(drop)
     }
-    let began = series.intervals.first()?.start;
-    let totals: Vec<SampledCount> = series
-        .intervals
-        .iter()
-        .map(|interval| interval.counts.total())
-        .collect();
-    let all: u64 = totals.iter().map(|total| total.estimated).sum();
 
-    let mut best: Option<(f64, RateDrop)> = None;
-    let mut before = SampledCount::default();
-    for (index, (interval, total)) in series.intervals.iter().zip(&totals).enumerate() {
-        before.add(*total);
-        let split = interval.end().min(last_request / 1000);
-        let low_from = split.max(complete_from);
-        let low_seconds = series.now.saturating_sub(low_from);
-        let is_usual = series.now.saturating_sub(split) > MAX_LOW_SECONDS;
-        if split < began + STEADY_SECONDS || low_seconds < MIN_LOW_SECONDS || is_usual {
-            continue;
+    /// The drop of the rate of `series`, whose last request ended at `last_request`, in milliseconds since 1970. A short
+    /// past is enough, so it only counts after a change. Only the complete part of the history can show a low rate.
+    pub fn rate_drop(&self, series: &Series<'_>, last_request: u64) -> Option<RateDrop> {
+        let complete_from = self.complete_since;
+        let mut in_complete_part = 0;
+        for interval in series.intervals {
+            if interval.end() > complete_from {
+                in_complete_part += interval.counts.total().estimated;
+            }
         }
-        let drop = RateDrop {
-            onset: low_from * 1000,
-            before: before.estimated as f64 / (split - began) as f64,
-            after: (all - before.estimated).min(in_complete_part) as f64 / low_seconds as f64,
-        };
-        if drop.after * MIN_FACTOR > drop.before {
-            continue;
-        }
+        let began = series.intervals.first()?.start;
+        let totals: Vec<SampledCount> = series
+            .intervals
+            .iter()
+            .map(|interval| interval.counts.total())
+            .collect();
+        let all: u64 = totals.iter().map(|total| total.estimated).sum();
 
-        // The log of a busy proxy may have no entry of a quiet rule for a long time.
-        let entries = low_seconds as f64 / weight(before).max(series.sampling as f64);
-        let evidence = surprise(drop.after * entries, drop.before * entries);
-        let (earlier, later) = series.intervals.split_at(index + 1);
-        if evidence >= DROP_EVIDENCE
-            && best.is_none_or(|(highest, _)| evidence > highest)
-            && was_steady(earlier, drop, low_seconds)
-            && !has_returned(later, drop)
-        {
-            best = Some((evidence, drop));
+        let mut best: Option<(f64, RateDrop)> = None;
+        let mut before = SampledCount::default();
+        for (index, (interval, total)) in series.intervals.iter().zip(&totals).enumerate() {
+            before.add(*total);
+            let split = interval.end().min(last_request / 1000);
+            let low_from = split.max(complete_from);
+            let low_seconds = series.now.saturating_sub(low_from);
+            let is_usual = series.now.saturating_sub(split) > MAX_LOW_SECONDS;
+            if split < began + STEADY_SECONDS || low_seconds < MIN_LOW_SECONDS || is_usual {
+                continue;
+            }
+            let later_requests = (all - before.estimated).min(in_complete_part);
+            let drop = RateDrop {
+                onset: low_from * 1000,
+                before: before.estimated as f64 / (split - began) as f64,
+                after: later_requests as f64 / low_seconds as f64,
+            };
+            if drop.after * MIN_FACTOR > drop.before {
+                continue;
+            }
+
+            let usual = Arrivals::before(series.intervals, split, |counts| counts.total().estimated);
+            let evidence = usual.evidence_of_drop(later_requests, low_seconds);
+            let (earlier, later) = series.intervals.split_at(index + 1);
+            if evidence >= DROP_EVIDENCE + self.tries(low_from).ln()
+                && best.is_none_or(|(highest, _)| evidence > highest)
+                && was_steady(earlier, drop, low_seconds)
+                && !has_returned(later, drop)
+            {
+                best = Some((evidence, drop));
+            }
         }
+        best.map(|(_, drop)| drop)
     }
-    best.map(|(_, drop)| drop)
 }
 
 /// Whether `interval` has more requests than the rate after `drop` could explain.

@@ -1,17 +1,21 @@
 //! Builds a [`Timeline`] from the history.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_evidence::cause::CauseEffect;
 use gateway_evidence::history::{
-    EndpointSeries, Interval, Latencies, SampledCount, TimeSpent, TrafficCounts, TrafficHistory, add_intervals,
+    EndpointSeries, Interval, Latencies, SampledCount, TimeSpent, TrafficCounts, TrafficHistory,
 };
+use gateway_evidence::requests::RuleId;
+use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{API_VERSION, ReportedObject};
 use gateway_reports::facts::ExplainContext;
+use gateway_reports::traffic::problems::rule_problems;
 
 use super::document::{Incident, RowKind, Timeline, TimelineEvent, TimelineRow, TrafficSeries};
-use super::incidents::RowHistory;
+use super::incidents::IncidentList;
+use super::ports;
 use super::scope::{TimelineScope, TrafficSource, reported_event};
 use super::series::{StepGrid, sum, timestamp, totals};
 use crate::traffic::Unit;
@@ -27,6 +31,8 @@ const CELLS_OF_TOTALS: u64 = 10;
 
 /// The most events, and the most incidents.
 const MAX_ENTRIES: usize = 200;
+/// The most rules and listeners whose stray errors are listed.
+const MAX_SOURCES_WITH_STRAYS: usize = 10;
 
 /// What a timeline shows of its scope.
 #[derive(Clone, Copy, Debug)]
@@ -76,19 +82,14 @@ fn series_for_rows(scope: &TimelineScope, source: &TrafficSource<'_>, by: RowKin
     }]
 }
 
-/// The last hour of a row.
-#[derive(Default)]
-struct RowSeries {
-    intervals: Vec<Interval>,
-    endpoints: Vec<EndpointSeries>,
-}
-
 /// The traffic of all rows since some time.
 #[derive(Default)]
 struct Overview {
     rows: BTreeMap<RowKey, TrafficCounts>,
     /// Their sum, in which a request that passed a listener counts only at its Route.
     total: Vec<Interval>,
+    /// For the rows of ports: the requests that reached a Route and didn't succeed.
+    routed: BTreeMap<RowKey, Vec<Interval>>,
 }
 
 impl Overview {
@@ -115,6 +116,25 @@ impl Overview {
         Self {
             rows,
             total: total.into_values().collect(),
+            routed: BTreeMap::new(),
+        }
+    }
+
+    /// Gives the rows of ports the outcomes of the requests that they passed to Routes after `from`.
+    fn add_routed_outcomes(&mut self, history: &TrafficHistory, sources: &[TrafficSource<'_>], by: RowKind, from: u64) {
+        // A port may have several filter chains.
+        let mut added = BTreeSet::new();
+        for source in sources {
+            if let Some((id, recorded)) = ports::routed_outcomes(history, source.id)
+                && let Some(key) = RowKey::of(by, source, &EndpointSeries::default())
+                && let Some(row) = self.rows.get_mut(&key)
+                && added.insert(id)
+            {
+                let mut intervals = recorded.intervals();
+                intervals.retain(|interval| interval.end() > from);
+                ports::apply(row, &sum(&intervals));
+                self.routed.entry(key).or_default().extend(intervals);
+            }
         }
     }
 
@@ -189,37 +209,55 @@ pub fn timeline(
     let now = history.now / 1000 + 1;
     let complete_since = history.since / 1000;
     let wanted_from = now.saturating_sub(seconds);
-    let counted_from = wanted_from.max(complete_since);
 
     let sources = scope.sources(context, history);
-    let overview = Overview::new(scope, &sources, by, counted_from);
+    let mut overview = Overview::new(scope, &sources, by, wanted_from);
+    overview.add_routed_outcomes(history, &sources, by, wanted_from);
     // An interval can't be split, so the period begins with the first one that reaches into it.
-    let first_interval = overview.total.first().map_or(wanted_from, |interval| interval.start);
+    let first_interval = overview.total.first().map_or(now, |interval| interval.start);
     let from = wanted_from.min(first_interval);
-    let known_from = from.max(complete_since);
+    // A past that may lack requests is shown too. The first interval of a history begins before the history does.
+    let has_earlier_part = overview
+        .total
+        .first()
+        .is_some_and(|interval| interval.end() <= complete_since);
+    let known_from = if has_earlier_part {
+        first_interval
+    } else {
+        from.max(complete_since)
+    };
     let grid = StepGrid::new(from, known_from, now, max_steps);
 
     let row_limit = MAX_CELLS / max_steps.max(CELLS_OF_TOTALS);
     let shown = overview.worst_rows(usize::try_from(row_limit).unwrap_or(usize::MAX));
     let mut series_by_row = BTreeMap::new();
+    let mut incidents = Vec::new();
     if max_steps > 0 {
-        series_by_row = series_of_rows(scope, &sources, by, &shown);
+        let shown_sources;
+        (series_by_row, shown_sources) = series_of_rows(scope, &sources, by, &shown);
+        // Stray errors would bury the incidents of many Routes.
+        let is_of_route = scope
+            .object()
+            .is_some_and(|object| matches!(ExplainKind::parse(&object.kind), Some(ExplainKind::Route(_))));
+        let lists_strays = is_of_route || sources.len() <= MAX_SOURCES_WITH_STRAYS;
+        let mut list = IncidentList::new(context, scope, history, wanted_from);
+        for source in &sources {
+            let has_problem =
+                RuleId::route(&source.id.rule).is_some_and(|route| rule_problems(context).contains_key(&route));
+            if has_problem || shown_sources.contains(source.id) {
+                list.add(source, lists_strays);
+            }
+        }
+        incidents = list.finish(by);
     }
 
     let mut rows = Vec::new();
-    let mut incidents = Vec::new();
     for (key, counts) in &shown {
-        let RowSeries { intervals, endpoints } = series_by_row.remove(*key).unwrap_or_default();
-        let row_history = RowHistory {
-            object: &key.object,
-            unit: key.unit,
-            intervals: &add_intervals(&intervals),
-            series: &endpoints,
-            now,
-        };
-        incidents.extend(row_history.incidents(wanted_from));
-
-        let intervals = sum_by_time(intervals.into_iter().filter(|interval| interval.end() > counted_from));
+        let of_hour = series_by_row.remove(*key).unwrap_or_default();
+        let mut intervals = sum_by_time(of_hour.into_iter().filter(|interval| interval.end() > wanted_from));
+        if let Some(routed) = overview.routed.get(*key) {
+            intervals = ports::with_outcomes(&intervals, routed);
+        }
         rows.push(TimelineRow {
             object: key.object.clone(),
             port: key.port,
@@ -259,35 +297,28 @@ pub fn timeline(
     })
 }
 
-/// The whole hour of each of `rows`.
-fn series_of_rows(
+/// The whole hour of each of `rows`, and the sources that have a part in them.
+fn series_of_rows<'h>(
     scope: &TimelineScope,
-    sources: &[TrafficSource<'_>],
+    sources: &[TrafficSource<'h>],
     by: RowKind,
     rows: &[(&RowKey, &TrafficCounts)],
-) -> BTreeMap<RowKey, RowSeries> {
+) -> (BTreeMap<RowKey, Vec<Interval>>, BTreeSet<&'h RuleId>) {
     let mut by_row = BTreeMap::new();
     for (key, _) in rows {
-        by_row.insert((*key).clone(), RowSeries::default());
+        by_row.insert((*key).clone(), Vec::new());
     }
+
+    let mut shown = BTreeSet::new();
     for source in sources {
-        let mut is_shown = false;
         for series in series_for_rows(scope, source, by) {
             if let Some(row) = RowKey::of(by, source, &series).and_then(|key| by_row.get_mut(&key)) {
-                row.intervals.extend(series.intervals);
-                is_shown = true;
-            }
-        }
-        if !is_shown {
-            continue;
-        }
-        for series in scope.series_of(source) {
-            if let Some(row) = RowKey::of(by, source, &series).and_then(|key| by_row.get_mut(&key)) {
-                row.endpoints.push(series);
+                row.extend(series.intervals);
+                shown.insert(source.id);
             }
         }
     }
-    by_row
+    (by_row, shown)
 }
 
 /// The latest events since `from`, in seconds since 1970, and how many earlier ones there are.
@@ -310,7 +341,8 @@ fn latest_events(
 /// The largest of `incidents`, the oldest first, and how many others there are.
 fn largest_incidents(mut incidents: Vec<Incident>) -> (Vec<Incident>, usize) {
     let omitted = incidents.len().saturating_sub(MAX_ENTRIES);
-    incidents.sort_by_key(|incident| Reverse(incident.count));
+    // A time without a proxy counts no request.
+    incidents.sort_by_key(|incident| Reverse((incident.ongoing || incident.count == 0, incident.count)));
     incidents.truncate(MAX_ENTRIES);
     incidents.sort_by_key(|incident| incident.from);
     (incidents, omitted)

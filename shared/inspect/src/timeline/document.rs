@@ -21,7 +21,7 @@ pub struct Timeline {
     /// The time of the query.
     #[cfg_attr(feature = "schemas", schemars(with = "String", extend("format" = "date-time")))]
     pub to: Timestamp,
-    /// From when on the history is complete: when an agent replica last started or left, or an hour ago.
+    /// From when on the history is complete: when it began or last lost a part, or an hour ago.
     #[cfg_attr(feature = "schemas", schemars(with = "String", extend("format" = "date-time")))]
     pub complete_since: Timestamp,
     /// How many seconds the totals cover.

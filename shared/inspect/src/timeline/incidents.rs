@@ -1,102 +1,316 @@
-//! Finds the periods in which requests failed, were refused more than usual, or were slow.
+//! Words the judge's incidents for a timeline. Those of several Routes with one cause become one entry.
 
 use std::collections::BTreeSet;
 
-use gateway_evidence::cause::CauseEffect;
-use gateway_evidence::history::{EndpointSeries, Interval, OutcomeKey, TrafficCounts};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::history::{EndpointSeries, Interval, TrafficCounts, TrafficHistory, add_intervals};
+use gateway_evidence::incidents::Symptom;
 use gateway_evidence::questions::describe_milliseconds;
-use gateway_evidence::requests::WINDOW_SECONDS;
-use gateway_findings::report::ReportedObject;
+use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::list;
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::traffic::incidents::{TrafficIncident, incidents};
 
-use super::document::{Incident, IncidentKind};
-use super::series::{count_of, is_unserved, outcomes, sum, timestamp};
+use super::document::{Incident, IncidentKind, RowKind};
+use super::scope::{TimelineScope, TrafficSource, identity, reported_event};
+use super::series::{count_of, is_error, outcomes, sum, timestamp};
 use crate::traffic::Unit;
 
-/// Bad intervals that are less than this many seconds apart are one incident.
-const MIN_PAUSE_SECONDS: u64 = 10;
+/// The most fixes that an entry lists.
+const LISTED_FIXES: usize = 2;
 
-/// How many logged requests show what is usual.
-const MIN_USUAL_REQUESTS: u64 = 20;
-
-/// How many logged requests an incident needs, unless they are failures.
-const MIN_AFFECTED: u64 = 5;
-
-/// A share or a latency is unusual from this multiple of the usual one.
-const UNUSUAL_FACTOR: u64 = 3;
-
-/// It also has to be this many percentage points higher.
-const MIN_RISE_PERCENT: u64 = 10;
-
-/// Or this many milliseconds.
-const MIN_RISE_MILLISECONDS: u64 = 200;
-
-/// The last hour of one row.
-pub(super) struct RowHistory<'r> {
-    pub(super) object: &'r ReportedObject,
-    pub(super) unit: Unit,
-    /// Its intervals, the oldest first.
-    pub(super) intervals: &'r [Interval],
-    /// The same requests by endpoint, in intervals that may be longer.
-    pub(super) series: &'r [EndpointSeries],
-    /// The time of the query, in seconds since 1970.
-    pub(super) now: u64,
+/// Collects the incidents of a timeline.
+pub(super) struct IncidentList<'a, 'c> {
+    context: &'a ExplainContext<'c>,
+    scope: &'a TimelineScope,
+    history: &'a TrafficHistory,
+    /// When the timeline begins, in seconds since 1970.
+    from: u64,
+    entries: Vec<CountedIncident>,
 }
 
-/// The requests that make an interval bad.
-#[derive(Clone, Copy)]
-enum Affected {
-    Failures,
-    Outcome(OutcomeKey),
-    /// Those that took at least this many milliseconds.
-    Slow(u64),
+/// An incident of one or more rules, with their requests during it.
+struct CountedIncident {
+    incident: TrafficIncident,
+    /// Their Routes, or the Gateway of a listener.
+    owners: BTreeSet<ReportedObject>,
+    unit: Unit,
+    counts: TrafficCounts,
+    /// The length of its first interval.
+    interval_seconds: u64,
+    /// See [`place`].
+    place: String,
 }
 
-impl Affected {
-    /// How many of `counts` they are.
-    fn count(self, counts: &TrafficCounts) -> u64 {
-        match self {
-            Self::Failures => counts.with_effect(CauseEffect::Failure).estimated,
-            Self::Outcome(outcome) => counts.others.get(&outcome).map_or(0, |count| count.estimated),
-            Self::Slow(milliseconds) => counts.latencies.at_least(milliseconds),
+impl<'a, 'c> IncidentList<'a, 'c> {
+    pub(super) const fn new(
+        context: &'a ExplainContext<'c>,
+        scope: &'a TimelineScope,
+        history: &'a TrafficHistory,
+        from: u64,
+    ) -> Self {
+        Self {
+            context,
+            scope,
+            history,
+            from,
+            entries: Vec::new(),
         }
     }
 
-    /// Their share of `counts`, in percent.
-    fn percent(self, counts: &TrafficCounts) -> u64 {
-        self.count(counts).saturating_mul(100) / counts.total().estimated.max(1)
-    }
-}
+    /// Adds the incidents of `source`. With `lists_strays`, every failure is in one.
+    pub(super) fn add(&mut self, source: &TrafficSource<'_>, lists_strays: bool) {
+        let mut found = incidents(self.context, self.history, source.id, self.from);
+        found.retain(|incident| {
+            incident.level != Severity::Info || (lists_strays && kind_of(incident) == IncidentKind::Failed)
+        });
+        if found.is_empty() {
+            return;
+        }
+        let endpoints = self.scope.series_of(source);
+        let intervals = if self.scope.is_of_backends() {
+            add_intervals(endpoints.iter().flat_map(|series| &series.intervals))
+        } else {
+            source.history.intervals()
+        };
 
-/// Whether `percent` is far above the `usual` share.
-fn is_unusual(percent: u64, usual: u64) -> bool {
-    // A share that is usually high can't triple.
-    percent >= (usual * UNUSUAL_FACTOR + MIN_RISE_PERCENT).min(usual + 50)
-}
-
-/// The sums of consecutive `intervals`, each with enough requests to show what is usual.
-fn samples(intervals: &[Interval]) -> Vec<TrafficCounts> {
-    let mut samples = Vec::new();
-    let mut sample = TrafficCounts::default();
-    for interval in intervals {
-        sample.add(&interval.counts);
-        if sample.total().logged >= MIN_USUAL_REQUESTS {
-            samples.push(std::mem::take(&mut sample));
+        for incident in found {
+            let period = period_of(&incident);
+            let counts = during(&intervals, period);
+            // Another backend of the rule had it.
+            if incident.symptom.is_some_and(|symptom| symptom.count(&counts) == 0) {
+                continue;
+            }
+            let entry = CountedIncident {
+                owners: BTreeSet::from([source.owner.clone()]),
+                unit: source.unit,
+                counts,
+                interval_seconds: (self.history.interval_starting_at(incident.start * 1000) / 1000).max(1),
+                place: incident
+                    .symptom
+                    .map(|symptom| place(&endpoints, symptom, period))
+                    .unwrap_or_default(),
+                incident,
+            };
+            match self.entries.iter_mut().find(|known| known.has_cause_of(&entry)) {
+                Some(known) => known.absorb(entry),
+                None => self.entries.push(entry),
+            }
         }
     }
-    samples
+
+    /// The entries for a timeline whose rows are `by`, and the times without a proxy.
+    pub(super) fn finish(self, by: RowKind) -> Vec<Incident> {
+        let now = self.history.now / 1000 + 1;
+        let mut all: Vec<Incident> = self
+            .entries
+            .iter()
+            .filter_map(|entry| entry.describe(by, now))
+            .collect();
+        all.extend(proxy_outages(self.context, self.scope, self.history, self.from));
+        all
+    }
 }
 
-/// The runs of `intervals` for which `is_bad` holds, each as the start of its first interval and the end of its last.
-fn bad_periods(intervals: &[Interval], is_bad: impl Fn(&TrafficCounts) -> bool) -> Vec<(u64, u64)> {
-    let mut periods: Vec<(u64, u64)> = Vec::new();
-    for interval in intervals.iter().filter(|interval| is_bad(&interval.counts)) {
-        match periods.last_mut() {
-            Some((_, end)) if interval.start < *end + MIN_PAUSE_SECONDS => *end = interval.end(),
-            _ => periods.push((interval.start, interval.end())),
+/// The times after the second `from` in which a Gateway of `scope` had no ready proxy.
+pub(super) fn proxy_outages(
+    context: &ExplainContext<'_>,
+    scope: &TimelineScope,
+    history: &TrafficHistory,
+    from: u64,
+) -> Vec<Incident> {
+    let events = scope.events(context, history);
+    let fleets: BTreeSet<_> = events.iter().flat_map(|event| &event.fleets).collect();
+    let mut outages = Vec::new();
+    for ir_key in fleets {
+        for (start, end) in history.times_without_proxy(ir_key) {
+            let until = end.unwrap_or(history.now);
+            // The scope has that event only if it has a part of the fleet.
+            let beginning = events
+                .iter()
+                .find(|event| event.at == start && event.fleets.contains(ir_key));
+            if let Some(event) = beginning
+                && until > from * 1000
+                && let (Some(began), Some(ended)) = (timestamp(start), timestamp(until))
+            {
+                let gateway = reported_event(context, event).and_then(|event| event.object);
+                let object = gateway.or_else(|| scope.object().cloned());
+                outages.push(Incident {
+                    from: began,
+                    to: ended,
+                    interval_seconds: 1,
+                    ongoing: end.is_none(),
+                    kind: IncidentKind::Failed,
+                    object: object.unwrap_or_else(|| identity("Gateway", &ObjectKey::new("", "(hidden)"))),
+                    count: 0,
+                    text: "no proxy was ready, so clients could not connect".to_owned(),
+                });
+            }
         }
     }
-    periods
+    outages
+}
+
+fn period_of(incident: &TrafficIncident) -> (u64, u64) {
+    (incident.start, incident.end.unwrap_or(u64::MAX))
+}
+
+fn kind_of(incident: &TrafficIncident) -> IncidentKind {
+    match incident.symptom {
+        Some(Symptom::Outcome(outcome)) if !is_error(outcome) => IncidentKind::Unserved,
+        Some(Symptom::Failures | Symptom::Outcome(_)) => IncidentKind::Failed,
+        Some(Symptom::Slow(_)) => IncidentKind::Slow,
+        None => IncidentKind::Other,
+    }
+}
+
+impl CountedIncident {
+    /// Whether `other` has the same cause at the same time.
+    fn has_cause_of(&self, other: &Self) -> bool {
+        let (Some(own), Some(theirs)) = (&self.incident.cause, &other.incident.cause) else {
+            return false;
+        };
+        let (start, end) = period_of(&self.incident);
+        let (other_start, other_end) = period_of(&other.incident);
+        let has_same_symptom = match (self.incident.symptom, other.incident.symptom) {
+            (Some(Symptom::Slow(_)), Some(Symptom::Slow(_))) => true,
+            (symptom, other_symptom) => symptom == other_symptom,
+        };
+        own.problem.code == theirs.problem.code
+            && own.culprit().is_same_object(theirs.culprit())
+            && has_same_symptom
+            && self.unit == other.unit
+            && start < other_end
+            && other_start < end
+    }
+
+    fn absorb(&mut self, other: Self) {
+        let Self {
+            incident,
+            owners,
+            unit: _,
+            counts,
+            interval_seconds,
+            place,
+        } = other;
+        if incident.start < self.incident.start {
+            self.incident.start = incident.start;
+            self.interval_seconds = interval_seconds;
+        }
+        self.incident.end = self
+            .incident
+            .end
+            .zip(incident.end)
+            .map(|(end, other_end)| end.max(other_end));
+        self.incident.level = self.incident.level.min(incident.level);
+        self.owners.extend(owners);
+        self.counts.add(&counts);
+        if self.place != place {
+            self.place.clear();
+        }
+    }
+
+    /// Its entry at the second `now`; `None` if a time is out of range.
+    fn describe(&self, by: RowKind, now: u64) -> Option<Incident> {
+        let TrafficIncident {
+            start,
+            end,
+            level: _,
+            symptom,
+            cause,
+        } = &self.incident;
+        let mut lines = Vec::from_iter(symptom.map(|symptom| self.describe_requests(symptom)));
+        let mut object = self.owners.first()?;
+        if let Some(found) = cause {
+            let problem = &found.problem;
+            let label = if lines.is_empty() { "" } else { "cause: " };
+            let words = if self.owners.len() > 1 {
+                found.shared_cause()
+            } else {
+                &problem.cause
+            };
+            lines.push(format!("{label}{words} ({})", problem.code.code()));
+            lines.extend(
+                problem
+                    .fix
+                    .iter()
+                    .take(LISTED_FIXES)
+                    .map(|fix| format!("fix: {}", fix.text)),
+            );
+            if self.owners.len() > 1 {
+                object = found.culprit();
+            } else if by != RowKind::Route
+                && let Some(backend) = &found.backend
+            {
+                object = backend;
+            }
+        }
+        Some(Incident {
+            from: timestamp(start * 1000)?,
+            to: timestamp(end.unwrap_or(now).min(now) * 1000)?,
+            interval_seconds: self.interval_seconds,
+            ongoing: end.is_none(),
+            kind: kind_of(&self.incident),
+            object: identity(&object.kind, &object.object_key()),
+            count: symptom.map_or(0, |symptom| symptom.count(&self.counts)),
+            text: lines.join("\n"),
+        })
+    }
+
+    /// `26 of 60 requests got 500 (from the backend)`.
+    fn describe_requests(&self, symptom: Symptom) -> String {
+        let counts = &self.counts;
+        let what = match symptom {
+            Symptom::Failures => describe_failures(counts),
+            Symptom::Outcome(_) => {
+                let words = outcomes(counts, |outcome| symptom.includes(outcome)).into_iter();
+                list(words.map(|words| words.outcome), "or")
+            }
+            Symptom::Slow(milliseconds) => describe_slowness(counts, milliseconds),
+        };
+        let mut all = count_of(self.unit, counts.total().estimated);
+        if self.owners.len() > 1 {
+            all = format!("{all} of {} Routes", self.owners.len());
+        }
+        let remark = if self.incident.level == Severity::Info {
+            ", without a warning"
+        } else {
+            ""
+        };
+        format!("{} of {all} {what}{}{remark}", symptom.count(counts), self.place)
+    }
+}
+
+/// `, all at Service shop/cart`, if the rule had several backends or endpoints and only one of them was affected.
+fn place(endpoint_series: &[EndpointSeries], symptom: Symptom, period: (u64, u64)) -> String {
+    let mut backends = BTreeSet::new();
+    let mut affected_backends = BTreeSet::new();
+    let mut endpoints = BTreeSet::new();
+    let mut affected_endpoints = BTreeSet::new();
+    for series in endpoint_series {
+        let counts = during(&series.intervals, period);
+        if counts.total().logged > 0 {
+            backends.insert(&series.backend);
+            endpoints.insert(series.endpoint.as_str());
+        }
+        if symptom.count(&counts) > 0 {
+            affected_backends.insert(&series.backend);
+            affected_endpoints.insert(series.endpoint.as_str());
+        }
+    }
+
+    if backends.len() > 1
+        && affected_backends.len() == 1
+        && let Some(Some(backend)) = affected_backends.first()
+    {
+        return format!(", all at {backend}");
+    }
+    match affected_endpoints.first() {
+        Some(endpoint) if endpoints.len() > 1 && affected_endpoints.len() == 1 && !endpoint.is_empty() => {
+            format!(", all at {endpoint}")
+        }
+        _ => String::new(),
+    }
 }
 
 /// The counts of the `intervals` that overlap a period.
@@ -104,130 +318,6 @@ fn during(intervals: &[Interval], (start, end): (u64, u64)) -> TrafficCounts {
     sum(intervals
         .iter()
         .filter(|interval| interval.start < end && interval.end() > start))
-}
-
-/// The periods in which the `affected` requests had a far larger share than at other times.
-fn unusual_periods(intervals: &[Interval], samples: &[TrafficCounts], affected: Affected) -> Vec<(u64, u64)> {
-    let Some(lowest) = samples.iter().map(|sample| affected.percent(sample)).min() else {
-        return Vec::new();
-    };
-    let mut periods = bad_periods(intervals, |counts| is_unusual(affected.percent(counts), lowest));
-
-    // The lowest share may be chance, so each period also has to stand out from the others.
-    periods.retain(|period| {
-        let counts = during(intervals, *period);
-        let total = counts.total();
-        let logged = affected.count(&counts).saturating_mul(total.logged) / total.estimated.max(1);
-        let earlier = during(intervals, (0, period.0));
-        let later = during(intervals, (period.1, u64::MAX));
-        let stands_out = |others: &TrafficCounts| {
-            others.total().logged >= MIN_USUAL_REQUESTS
-                && is_unusual(affected.percent(&counts), affected.percent(others))
-        };
-        logged >= MIN_AFFECTED && (stands_out(&earlier) || stands_out(&later))
-    });
-    periods
-}
-
-impl RowHistory<'_> {
-    /// Its incidents that end after `from`, in seconds since 1970.
-    pub(super) fn incidents(&self, from: u64) -> Vec<Incident> {
-        let intervals = self.intervals;
-        let samples = samples(intervals);
-
-        let mut found = Vec::new();
-        for period in bad_periods(intervals, |counts| Affected::Failures.count(counts) > 0) {
-            found.push((Affected::Failures, period));
-        }
-        let all = sum(intervals);
-        let mut others: Vec<Affected> = Vec::new();
-        for outcome in all.others.keys().filter(|outcome| is_unserved(**outcome)) {
-            others.push(Affected::Outcome(*outcome));
-        }
-        if let Some(fastest) = samples
-            .iter()
-            .filter_map(|sample| sample.latencies.percentile(50))
-            .min()
-        {
-            others.push(Affected::Slow(fastest * UNUSUAL_FACTOR + MIN_RISE_MILLISECONDS));
-        }
-        for affected in others {
-            for period in unusual_periods(intervals, &samples, affected) {
-                found.push((affected, period));
-            }
-        }
-
-        found.retain(|(_, (_, end))| *end > from);
-        let incidents = found
-            .into_iter()
-            .filter_map(|(affected, period)| self.incident(affected, period));
-        incidents.collect()
-    }
-
-    fn incident(&self, affected: Affected, period: (u64, u64)) -> Option<Incident> {
-        let intervals = self.intervals;
-        let counts = during(intervals, period);
-        let (kind, what) = match affected {
-            Affected::Failures => (IncidentKind::Failed, describe_failures(&counts)),
-            Affected::Outcome(outcome) => {
-                let words = outcomes(&counts, |other| other == outcome).into_iter();
-                (IncidentKind::Unserved, list(words.map(|words| words.outcome), "or"))
-            }
-            Affected::Slow(milliseconds) => (IncidentKind::Slow, describe_slowness(&counts, milliseconds)),
-        };
-
-        let count = affected.count(&counts);
-        let total = counts.total();
-        let about = if total.is_sampled() { "about " } else { "" };
-        let place = self.place(affected, period);
-        let (start, end) = period;
-        let is_latest = intervals.last().is_some_and(|last| last.end() <= end);
-        Some(Incident {
-            from: timestamp(start * 1000)?,
-            to: timestamp(end.min(self.now) * 1000)?,
-            interval_seconds: intervals.iter().find(|interval| interval.start == start)?.seconds,
-            ongoing: is_latest && end + WINDOW_SECONDS > self.now,
-            kind,
-            object: self.object.clone(),
-            count,
-            text: format!(
-                "{about}{count} of {} {what}{place}",
-                count_of(self.unit, total.estimated)
-            ),
-        })
-    }
-
-    /// `, all at Service shop/cart`, if the row had several backends or endpoints and only one of them was affected.
-    fn place(&self, affected: Affected, period: (u64, u64)) -> String {
-        let mut backends = BTreeSet::new();
-        let mut affected_backends = BTreeSet::new();
-        let mut endpoints = BTreeSet::new();
-        let mut affected_endpoints = BTreeSet::new();
-        for series in self.series {
-            let counts = during(&series.intervals, period);
-            if counts.total().logged > 0 {
-                backends.insert(&series.backend);
-                endpoints.insert(series.endpoint.as_str());
-            }
-            if affected.count(&counts) > 0 {
-                affected_backends.insert(&series.backend);
-                affected_endpoints.insert(series.endpoint.as_str());
-            }
-        }
-
-        if backends.len() > 1
-            && affected_backends.len() == 1
-            && let Some(Some(backend)) = affected_backends.first()
-        {
-            return format!(", all at {backend}");
-        }
-        match affected_endpoints.first() {
-            Some(endpoint) if endpoints.len() > 1 && affected_endpoints.len() == 1 && !endpoint.is_empty() => {
-                format!(", all at {endpoint}")
-            }
-            _ => String::new(),
-        }
-    }
 }
 
 /// `got 500 (from the backend)`, or `failed: 20 got … and 6 got …`.

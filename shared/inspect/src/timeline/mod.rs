@@ -6,6 +6,7 @@ mod change;
 mod document;
 mod incidents;
 mod observation;
+mod ports;
 mod rules;
 mod scope;
 mod series;

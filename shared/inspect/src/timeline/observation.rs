@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::cause::{Cause, CauseEffect};
-use gateway_evidence::history::{
-    EventDetail, HistoryEvent, Interval, Latencies, TrafficCounts, TrafficHistory, add_intervals,
-};
-use gateway_evidence::questions::{Comparison, MIN_REQUESTS, Period, compare, describe_rate};
+use gateway_evidence::history::{HistoryEvent, Interval, Latencies, TrafficCounts, TrafficHistory, add_intervals};
+use gateway_evidence::incidents::Symptom;
+use gateway_evidence::judge::Judge;
+use gateway_evidence::questions::{Comparison, MIN_REQUESTS, Period, describe_rate};
 use gateway_findings::catalogue::{
     ALL_DENIED, FEWER_SUCCEED, NO_SUCCESS, REQUESTS_HANG, REQUESTS_QUEUE, SLOWER, TRAFFIC_STOPPED,
 };
@@ -16,22 +16,17 @@ use gateway_findings::words::{age, list};
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::suppression::is_suppressed_on;
 use gateway_reports::traffic::events::describe;
-use gateway_reports::traffic::problems::rule_findings;
+use gateway_reports::traffic::problems::rule_problems;
 use serde::{Deserialize, Serialize};
 
 use super::change::{Change, INTERVAL_SECONDS};
 use super::document::{TimelineEvent, TrafficTotals};
+use super::incidents::proxy_outages;
 use super::rules::{lost_rate, weighted_backends, with_changed_backends};
 use super::scope::{TimelineScope, TrafficSource, identity, reported_event};
 use super::series::{count_of, outcomes, timestamp, totals};
 use super::tally::{BEFORE_SECONDS, ObservationState, Tallies, Tally, has_enough};
 use crate::traffic::Unit;
-
-/// Without earlier traffic, failures count from this many logged ones.
-const MIN_FAILURES: u64 = 3;
-
-/// And from this share, in percent.
-const MIN_FAILURE_PERCENT: u64 = 1;
 
 /// Traffic that got worse is an outage from this share of failures, in percent.
 const OUTAGE_PERCENT: u64 = 50;
@@ -117,24 +112,13 @@ fn describe_failures(counts: &TrafficCounts) -> String {
 fn fails(counts: &TrafficCounts, percent: u64) -> bool {
     let failures = counts.with_effect(CauseEffect::Failure);
     let is_frequent = failures.estimated.saturating_mul(100) >= counts.total().estimated.saturating_mul(percent);
-    failures.logged >= MIN_FAILURES && is_frequent
+    is_frequent && Judge::default().fails_without_past(counts)
 }
 
 /// `Service shop/canary had 3 requests, and the comparison needs 20`.
 fn too_few(name: &str, counts: &TrafficCounts) -> String {
     let requests = count_of(Unit::Requests, counts.total().logged);
     format!("{name} had {requests}, and the comparison needs {MIN_REQUESTS}")
-}
-
-/// The most successes that a logged one stands for at present.
-fn highest_sampling(context: &ExplainContext<'_>) -> u64 {
-    let mut highest: u64 = 1;
-    if let Some(recent) = context.live.and_then(|live| live.requests.as_ref()) {
-        for requests in recent.values() {
-            highest = highest.max(requests.sampling);
-        }
-    }
-    highest
 }
 
 /// What the comparisons of one scope have found.
@@ -165,8 +149,8 @@ struct Observer<'o, 'c> {
     is_complete: bool,
     /// The Routes that the change may have given a backend.
     rerouted: BTreeSet<ReportedObject>,
-    /// See [`highest_sampling`].
-    sampling: u64,
+    /// The observed Routes share its budget.
+    judge: Judge,
     judgement: Judgement,
     /// The Routes and Gateways that are worse.
     worse_owners: BTreeSet<ReportedObject>,
@@ -195,8 +179,8 @@ impl Observer<'_, '_> {
     fn serves_nothing(&self, route: &ReportedObject, after: &TrafficCounts) -> bool {
         let neutral = after.with_effect(CauseEffect::Neutral);
         let judged = after.total().estimated.saturating_sub(neutral.estimated);
-        // A sample may have missed the successes among a few requests.
-        if after.succeeded.logged > 0 || !has_enough(after) || judged < MIN_REQUESTS.saturating_mul(self.sampling) {
+
+        if after.succeeded.logged > 0 || !has_enough(after) || judged < MIN_REQUESTS {
             return false;
         }
         let redirects = after.others.keys().any(|outcome| outcome.cause == Cause::Redirect);
@@ -211,9 +195,9 @@ impl Observer<'_, '_> {
             seconds: self.seconds,
             counts: self.without_accepted(owner, after),
         };
-        let how = match baseline.map(|before| compare(&before, &observed)) {
+        let how = match baseline.map(|before| self.judge.compare(&before, &observed)) {
             Some(Comparison::Worse(regressions)) => list(regressions.iter().map(ToString::to_string), "and"),
-            None if fails(after, MIN_FAILURE_PERCENT) => describe_failures(after),
+            None if self.judge.fails_without_past(after) => describe_failures(after),
             Some(Comparison::NoWorse | Comparison::TooLittleTraffic) | None => return,
         };
         self.judgement.worse.push(format!("{name}: {how}"));
@@ -225,7 +209,7 @@ impl Observer<'_, '_> {
     fn judge_silence(&mut self, source: &TrafficSource<'_>) {
         if self.is_complete
             && !is_suppressed_on(self.context, &source.owner, &TRAFFIC_STOPPED.code())
-            && let Some(rate) = lost_rate(self.context, source, self.changed, self.now, self.sampling)
+            && let Some(rate) = lost_rate(self.context, source, self.changed, self.now, &self.judge)
         {
             let reason = format!(
                 "{}: no requests arrive, after a steady {}",
@@ -333,7 +317,7 @@ impl Observer<'_, '_> {
                 self.worse_owners.insert(route.clone());
             }
         }
-        self.add_findings(change, &compared);
+        self.add_open_incidents(change, &compared);
 
         let total = self
             .tallies
@@ -347,12 +331,12 @@ impl Observer<'_, '_> {
     }
 
     /// Judges the proxies that restarted since the observation `began`, in seconds since 1970. `events` are the oldest
-    /// first. A planned replacement of a proxy is no event.
+    /// first. A planned replacement of a proxy is no restart.
     fn judge_restarts(&mut self, events: &[&HistoryEvent], began: u64) {
         let earlier = self.changed.saturating_sub(BEFORE_SECONDS)..self.changed;
         let mut unstable: BTreeSet<&ReportedObject> = BTreeSet::new();
         for event in events {
-            if !matches!(event.detail, EventDetail::ProxyRestarted { .. }) || event.detail.is_drain() {
+            if !event.detail.is_restart() {
                 continue;
             }
             let second = event.at / 1000;
@@ -372,23 +356,33 @@ impl Observer<'_, '_> {
         }
     }
 
-    /// Adds what only the verdict shows: requests that hang, and the warnings of the Routes that weren't `compared`.
-    fn add_findings(&mut self, change: &Change<'_>, compared: &BTreeSet<ReportedObject>) {
-        for (id, findings) in rule_findings(self.context) {
+    /// Adds the open incidents that began during the observation. Those since the change count if no comparison shows them:
+    /// requests that hang or are additional, and the Routes that weren't `compared`.
+    fn add_open_incidents(&mut self, change: &Change<'_>, compared: &BTreeSet<ReportedObject>) {
+        for (id, open) in rule_problems(self.context) {
             let route = identity(id.kind.kind(), &id.key);
-            let is_judged = compared.contains(&route) || self.worse_owners.contains(&route);
-            for found in findings {
-                let finding = &found.finding;
-                if finding.severity == Severity::Info || !self.scope.has_finding(self.context, id, found) {
+            let is_worse = self.worse_owners.contains(&route);
+            let is_judged = is_worse || compared.contains(&route);
+            for found in open {
+                let problem = &found.problem;
+                let onset = problem.since.map(|since| since.unix_seconds().unsigned_abs());
+                let is_older = onset.is_some_and(|onset| onset + INTERVAL_SECONDS <= change.before_until);
+                if is_older || problem.severity == Severity::Info || !self.scope.has_problem(self.context, id, found) {
                     continue;
                 }
-                let is_stuck = finding.code == REQUESTS_HANG.code() || finding.code == REQUESTS_QUEUE.code();
-                let onset = finding.since.map(|since| since.unix_seconds().unsigned_abs());
-                let is_older = onset.is_some_and(|onset| onset + INTERVAL_SECONDS <= change.before_until);
-                if !is_older && (is_stuck || !is_judged) {
+
+                let is_new = match (found.symptom, onset) {
+                    (_, None) => false,
+                    (Some(Symptom::Outcome(_)), Some(_)) => {
+                        !is_suppressed_on(self.context, &route, &FEWER_SUCCEED.code())
+                    }
+                    (_, Some(onset)) => onset >= change.after_from,
+                };
+                let is_stuck = [REQUESTS_HANG, REQUESTS_QUEUE].contains(&problem.code);
+                if is_stuck || !is_judged || (is_new && !is_worse) {
                     self.judgement
                         .worse
-                        .push(format!("{route}: {} ({})", finding.cause, finding.code));
+                        .push(format!("{route}: {} ({})", problem.cause, problem.code.code()));
                 }
             }
         }
@@ -409,6 +403,11 @@ pub fn observe(
     let events = scope.events(context, history);
     let change = Change::find(&events, query.began, query.waited);
     let seconds = now.saturating_sub(change.after_from);
+    let owners: BTreeSet<ReportedObject> = scope
+        .sources(context, history)
+        .into_iter()
+        .map(|source| source.owner)
+        .collect();
     let mut observer = Observer {
         context,
         scope,
@@ -416,15 +415,24 @@ pub fn observe(
         seconds,
         changed: change.before_until,
         now,
-        is_complete: gaps.is_empty(),
+        is_complete: gaps.is_empty() && history.since <= query.began,
         rerouted: with_changed_backends(&events, change.before_until),
-        sampling: highest_sampling(context),
+        judge: Judge::of_gate(owners.len(), context.outcome.translation.routes.len()),
         judgement: Judgement::default(),
         worse_owners: BTreeSet::new(),
     };
     let total = observer.compare_all(history, &change);
     observer.judge_restarts(&events, query.began / 1000);
-    let judgement = observer.judgement;
+    let mut judgement = observer.judgement;
+    // Proxies that crashed before the change too leave the result open.
+    if judgement.restarts.is_empty() {
+        for outage in proxy_outages(context, scope, history, query.began.div_ceil(1000)) {
+            let length = age(outage.to.unix_seconds().abs_diff(outage.from.unix_seconds()).max(1));
+            judgement
+                .worse
+                .push(format!("{}: for {length}, {}", outage.object, outage.text));
+        }
+    }
     if gaps.is_empty() {
         *state = observer.tallies.into_state();
     }
@@ -452,7 +460,7 @@ pub fn observe(
     } else if has_restarted {
         let ago = age(history.now.saturating_sub(history.since) / 1000);
         let reason =
-            format!("an agent replica started or left {ago} ago, during the observation, so the history has a gap");
+            format!("an agent replica ended {ago} ago without handing over its part, so the history has a gap");
         (ObservedResult::Incomplete, vec![reason])
     } else {
         conclude(judgement, &total.after, gaps)

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::history::{EventDetail, HistoryEvent};
-use gateway_evidence::questions::{Series, rate_drop};
+use gateway_evidence::judge::Judge;
+use gateway_evidence::questions::Series;
 use gateway_findings::report::ReportedObject;
 use gateway_ir::destination::DestinationSetting;
 use gateway_reports::facts::ExplainContext;
@@ -25,7 +26,7 @@ pub(super) fn lost_rate(
     source: &TrafficSource<'_>,
     changed: u64,
     now: u64,
-    sampling: u64,
+    judge: &Judge,
 ) -> Option<f64> {
     let last_request = source.history.last_request()?;
     let last_second = last_request / 1000;
@@ -34,12 +35,8 @@ pub(super) fn lost_rate(
         return None;
     }
     let intervals = source.history.intervals();
-    let series = Series {
-        intervals: &intervals,
-        now: now.min(last_second + MAX_JUDGED_SILENCE),
-        sampling,
-    };
-    Some(rate_drop(&series, last_request)?.before)
+    let series = Series::new(&intervals, now.min(last_second + MAX_JUDGED_SILENCE));
+    Some(judge.rate_drop(&series, last_request)?.before)
 }
 
 /// The backends that get a share of the requests of `source`: not those with weight 0, and no standby.

@@ -11,7 +11,7 @@ use gateway_evidence::requests::{ListenerId, RequestScope, RuleId};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::ReportedObject;
 use gateway_reports::facts::ExplainContext;
-use gateway_reports::facts::traffic::RuleFinding;
+use gateway_reports::facts::traffic::RuleProblem;
 use gateway_reports::traffic::events;
 use gateway_translate::decision::ParentOutcome;
 use gateway_translate::engine::assembly::RouteId;
@@ -265,6 +265,9 @@ impl TimelineScope {
     ) -> Option<TrafficSource<'h>> {
         let translation = &context.outcome.translation;
         let listener = ListenerId::parse(&id.rule);
+        if listener.is_some_and(|listener| listener.chain == ListenerId::ROUTED) {
+            return None;
+        }
         let envoy_port = listener.map_or(0, |listener| u32::from(listener.port));
 
         // Envoy may listen on another port than the Gateway has.
@@ -310,8 +313,8 @@ impl TimelineScope {
         series
     }
 
-    /// Whether a finding on the traffic of `route` is about its traffic.
-    pub(super) fn has_finding(&self, context: &ExplainContext<'_>, route: &RouteId, found: &RuleFinding) -> bool {
+    /// Whether a problem of the traffic of `route` is about its traffic.
+    pub(super) fn has_problem(&self, context: &ExplainContext<'_>, route: &RouteId, found: &RuleProblem) -> bool {
         let is_own_backend = |backend: &ReportedObject| self.backends.iter().any(|own| own.is_same_object(backend));
         self.has_route(context, &found.ir_key, route)
             && !self.hidden.contains(&identity(route.kind.kind(), &route.key))

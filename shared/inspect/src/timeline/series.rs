@@ -42,7 +42,7 @@ pub(super) fn is_unserved(outcome: OutcomeKey) -> bool {
 }
 
 /// Whether it is shown as an error. A rule without endpoints has a direct response with 503.
-fn is_error(outcome: OutcomeKey) -> bool {
+pub(super) fn is_error(outcome: OutcomeKey) -> bool {
     outcome.cause.is_failure() || (outcome.cause == Cause::DirectResponse && outcome.status >= 500)
 }
 

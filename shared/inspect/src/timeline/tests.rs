@@ -213,7 +213,7 @@ fn incidents(timeline: &Timeline) -> Vec<&str> {
     timeline
         .incidents
         .iter()
-        .map(|incident| incident.text.as_str())
+        .map(|incident| incident.text.lines().next().unwrap())
         .collect()
 }
 
@@ -272,6 +272,29 @@ fn slow_backend_is_an_incident_and_steady_refusals_are_none() {
     let of_backend = scene.timeline("service/canary", RowKind::Endpoint, 200);
     assert_eq!(of_backend.total.totals.requests, 200);
     assert_eq!(of_backend.rows[0].endpoint.as_deref(), Some("10.0.0.1:80"));
+}
+
+#[test]
+fn row_of_a_gateway_has_the_failures_of_the_requests_that_it_counts() {
+    let passed = Flow {
+        rule: ":10080 requests ",
+        per_second: 12,
+        ..SERVED
+    };
+    let routed = Flow {
+        rule: ":10080 requests (routed)",
+        ..FAILED
+    };
+    let scene = Scene::new(&[SERVED, FAILED, passed, routed].map(|flow| (0..100, flow)));
+    let timeline = scene.timeline("gateway/edge", RowKind::Route, 100);
+    assert_eq!(timeline.rows.len(), 2);
+    for series in timeline.rows.iter().map(|row| &row.series).chain([&timeline.total]) {
+        assert_eq!((series.totals.requests, series.totals.failures), (1200, 200));
+        assert_eq!(
+            series.steps.iter().flatten().map(|step| step.failures).sum::<u64>(),
+            200
+        );
+    }
 }
 
 #[test]
@@ -604,4 +627,36 @@ fn added_backend_without_a_request_is_too_little_traffic_unless_its_weight_is_ze
         let observation = scene.observe("httproute/cart", 62..90);
         assert_eq!(observation.result, result, "{observation:?}");
     }
+}
+
+#[test]
+fn time_without_a_proxy_is_an_incident_and_fails_an_observation_unlike_a_rollout() {
+    for (ready, result) in [(0, ObservedResult::Worse), (1, ObservedResult::NoWorse)] {
+        let mut scene = Scene::new(&[(0..80, SERVED), (120..170, SERVED)]).with_change(60);
+        for (second, detail) in [
+            (80, EventDetail::proxies(0, 1, ready)),
+            (120, EventDetail::proxies(1, 0, ready + 1)),
+        ] {
+            scene.events.push(HistoryEvent {
+                at: milliseconds(second),
+                object: identity("Gateway", &ObjectKey::new("shop", "edge")),
+                detail,
+                fleets: vec!["shop/edge".into()],
+                routes: None,
+            });
+        }
+        for target in ["httproute/cart", "gateway/edge"] {
+            assert_eq!(scene.observe(target, 62..170).result, result);
+            let timeline = scene.timeline(target, RowKind::Route, 170);
+            assert_eq!(incidents(&timeline).concat().contains("no proxy"), ready == 0);
+        }
+    }
+}
+
+#[test]
+fn past_before_a_lost_part_is_still_counted() {
+    let mut scene = Scene::new(&[(0..100, SERVED), (20..30, FAILED)]);
+    scene.since = 80;
+    let totals = scene.timeline("httproute/cart", RowKind::Route, 100).total.totals;
+    assert_eq!((totals.requests, totals.failures), (1_020, 20));
 }

@@ -23,6 +23,10 @@ const NOTABLE_RETRY_PERCENT: u64 = 15;
 
 /// Fewer failures in a row than this may be chance.
 const MIN_FAILURES: u64 = 3;
+/// The share of failures at the other endpoints, in percent, from which those don't count as working.
+const WIDESPREAD_PERCENT: u64 = 5;
+/// This many failures single out an endpoint even then.
+const CONCLUSIVE_FAILURES: u64 = 20;
 
 /// The endpoints of `rule` that fail nearly all attempts, each with how many failed.
 fn failing(
@@ -36,6 +40,14 @@ fn failing(
         if failures.are_notable() && fails_while_others_work(attempts, requests) {
             logged.push((attempts.address.clone(), attempts.failed));
         }
+    }
+
+    // If all endpoints fail some requests, each has a short run of failures at times.
+    let failed_elsewhere = requests
+        .failed()
+        .saturating_sub(logged.iter().map(|(_, failed)| failed).sum());
+    if is_at_least_percent(failed_elsewhere, requests.answered(), WIDESPREAD_PERCENT) {
+        logged.retain(|(_, failed)| *failed >= CONCLUSIVE_FAILURES);
     }
 
     // Envoy doesn't log the endpoint of an attempt that was retried, but counts it.

@@ -1,24 +1,19 @@
-//! What came before the recent requests: an earlier share, a change, an outage, and successes that weren't logged.
+//! What came before the recent requests: an earlier share, a change, and an outage.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_evidence::counters::LastIncrease;
-use gateway_evidence::live::AdminFacts;
 use gateway_evidence::questions::{OutcomeConcern, OutcomeSymptom, describe_percent, is_same_outcome};
-use gateway_evidence::requests::{ObjectChange, OutcomeGroup, RuleId, RuleRequests};
+use gateway_evidence::requests::{ObjectChange, OutcomeGroup, RuleId};
 use gateway_findings::catalogue::NOT_RECOVERED;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
 use gateway_findings::words::age;
 use gateway_translate::engine::assembly::RouteId;
 
-use super::rule::ServedRule;
 use super::stages;
 use crate::facts::ExplainContext;
-use crate::facts::provenance::clusters;
 
 /// The entries that `map` has for the rules of a Route in one fleet.
 pub(crate) fn rules_of<'m, T>(
@@ -115,43 +110,4 @@ pub(super) fn not_recovered(route: ReportedObject, unit: &str, outage: &OutcomeG
         age(outage.last / 1000)
     );
     stages::with_evidence(NOT_RECOVERED.problem(route, cause), outage).fix(NOT_RECOVERED.fix)
-}
-
-/// The `requests` of `rule`, corrected by the success counters of its clusters. A busy proxy logs only a few successes
-/// of a quiet rule.
-pub(super) fn with_counters<'r>(
-    requests: &'r RuleRequests,
-    rule: &ServedRule<'_>,
-    admins: &[&AdminFacts],
-) -> Cow<'r, RuleRequests> {
-    let mut corrected = Cow::Borrowed(requests);
-    if requests.sampling <= 1 || admins.is_empty() || clusters(rule.ir).next().is_none() {
-        return corrected;
-    }
-    let mut increases: Vec<&LastIncrease> = Vec::new();
-    for cluster in clusters(rule.ir) {
-        increases.extend(admins.iter().filter_map(|admin| admin.counters.successes.get(&cluster)));
-    }
-
-    // All times are ages, so the lower one is later.
-    let last_failure = requests.last_failures.first();
-    let has_later_success = last_failure.is_some_and(|failure| {
-        increases
-            .iter()
-            .any(|increase| increase.at_most.is_some_and(|age| age <= *failure))
-    });
-    let has_missed_no_success = match requests.last_failures.iter().take(3).next_back() {
-        // No counter has grown during the last three failures.
-        Some(failure) => increases.iter().all(|increase| increase.at_least >= *failure),
-        None => increases.is_empty(),
-    };
-
-    if has_later_success {
-        let corrected = corrected.to_mut();
-        corrected.outage = None;
-        corrected.successes_in_a_row = requests.successes_in_a_row.max(1);
-    } else if has_missed_no_success {
-        corrected.to_mut().sampling = 1;
-    }
-    corrected
 }

@@ -1,4 +1,4 @@
-//! Asks the questions about traffic of each rule, once for a whole response.
+//! Judges the traffic of each rule, once for a whole response. Its problems are the open [incidents](super::incidents).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -60,29 +60,12 @@ pub(crate) fn requests_of<'f>(
     history::rules_of(recent, ir_key, route)
 }
 
-/// Whether the sampled log of the rule `id` shows too little for a verdict on its `requests`.
-pub(crate) fn has_unknown_health(context: &ExplainContext<'_>, id: &RuleId, requests: &RuleRequests) -> bool {
-    if !requests.is_sampled() || requests.health() == TrafficHealth::Fine {
-        return false;
-    }
-    let Some(rule) = ServedRule::from_envoy_name(context, &id.ir_key, &id.rule, None) else {
-        let is_layer4 = RuleId::route(&id.rule).is_some_and(|route| !route.kind.is_http());
-        return is_layer4 && requests.health() == TrafficHealth::Unknown;
-    };
-    // Envoy's counters and the history may show what the recent log doesn't.
-    let admins = context.admin_facts(&id.ir_key);
-    let requests = history::with_counters(requests, &rule, &admins);
-    let settings = rule.settings().into_iter().map(|(_, setting)| setting).collect();
-    let traffic = RuleTraffic::new(context, id, &requests, settings);
-    traffic.failures().health == TrafficHealth::Unknown
-}
-
 /// The queried Routes that have a rule of which the sampled log shows too little for a verdict.
 pub fn routes_with_unknown_health(context: &ExplainContext<'_>) -> BTreeSet<RouteId> {
     let recent = context.live.and_then(|live| live.requests.as_ref());
     let mut routes = BTreeSet::new();
     for (id, requests) in recent.into_iter().flatten() {
-        if has_unknown_health(context, id, requests) {
+        if requests.may_hide_failures() {
             routes.extend(RuleId::route(&id.rule));
         }
     }
@@ -133,16 +116,16 @@ fn http_rule_problems(
     context: &ExplainContext<'_>,
     id: &RuleId,
     route: &RouteId,
-    logged: &RuleRequests,
+    requests: &RuleRequests,
 ) -> Vec<RuleProblem> {
     let ir_key = &id.ir_key;
     let Some(rule) = ServedRule::from_envoy_name(context, ir_key, &id.rule, None) else {
         return Vec::new();
     };
     let admins = context.admin_facts(ir_key);
-    let requests = history::with_counters(logged, &rule, &admins);
+
     let settings = rule.settings().into_iter().map(|(_, setting)| setting).collect();
-    let traffic = RuleTraffic::new(context, id, &requests, settings);
+    let traffic = RuleTraffic::new(context, id, requests, settings);
     let failures = traffic.failures();
     let on_rule = |problem: Problem| RuleProblem::new(ir_key, rule.index, problem, None);
 
@@ -156,7 +139,7 @@ fn http_rule_problems(
             let backend = backend.map(|backend| backend.object);
             problems.push(RuleProblem::new(ir_key, rule.index, problem, backend));
         }
-        problems.extend(scripts::problem(&rule, ir_key, &requests, &admins).map(on_rule));
+        problems.extend(scripts::problem(&rule, ir_key, requests, &admins).map(on_rule));
     }
 
     let other_rules = requests_of(context, ir_key, route).filter(|(other, _)| *other != id);
@@ -165,7 +148,7 @@ fn http_rule_problems(
         ir_key,
         traffic: &traffic,
         failures,
-        other_rules: other_rules.map(|(_, requests)| requests).collect(),
+        other_rules: other_rules.collect(),
         admins: &admins,
     };
     problems.extend(outcomes.problems());

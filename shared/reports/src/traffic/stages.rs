@@ -131,6 +131,7 @@ fn describe_stop(responses: &OutcomeGroup, stage: Stage, label: &str) -> String 
         Cause::NoRequest | Cause::ShortReply | Cause::IdleConnection => label.to_owned(),
         _ if matches!(stage, Stage::Connection | Stage::ProxyHeader) => label.to_owned(),
         _ if stage == Stage::Handshake => format!("failed the TLS handshake ({label})"),
+        Cause::Malformed if status == 307 => "got 307 (escaped slash in the path)".to_owned(),
         Cause::NoRoute if status == 421 => "got 421 (misdirected)".to_owned(),
         Cause::Denied | Cause::RateLimited if responses.clients.count() == 1 => {
             format!("got {response} ({label}, all from one client address)")
@@ -188,18 +189,14 @@ pub(super) fn describe_share(unit: &str, requests: &RuleRequests, responses: &Ou
         };
     }
 
-    let about = if requests.sampling > 1 { "about " } else { "" };
     if number >= 2 && number * 2 < total && are_the_latest(requests, responses) {
-        return format!("the last {number} of {about}{total} {unit}s");
+        return format!("the last {number} of {total} {unit}s");
     }
     let rounded_percent = (number * 100 + total / 2) / total.max(1);
     if rounded_percent == 0 {
-        return format!("{number} of {about}{total} recent {unit}s");
+        return format!("{number} of {total} recent {unit}s");
     }
-    format!(
-        "{about}{} % of recent {unit}s ({number} of {total})",
-        rounded_percent.min(99)
-    )
+    format!("{} % of recent {unit}s ({number} of {total})", rounded_percent.min(99))
 }
 
 /// Whether `requests` end with a run without a success that is long enough to contain all `responses`.

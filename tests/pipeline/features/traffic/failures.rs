@@ -1,7 +1,6 @@
 //! Does the gateway or a backend fail requests?
 
 use gateway_evidence::history::EventDetail;
-use gateway_findings::report::Verdict;
 
 use super::recording::{
     CANARY, CART, ERROR, OK, REFUSED, Recording, problems_in, shop, traffic_layer, verdict_of, write_route,
@@ -179,45 +178,5 @@ fn without_a_history_the_recent_requests_give_the_verdict() {
         let mut live = traffic.evidence();
         live.history = None;
         assert_eq!(verdict_of(&problems_in(&live, &shop)), verdict);
-    }
-}
-
-#[test]
-fn a_quiet_rule_is_unknown_while_errors_are_sampled_and_a_busy_one_is_fine() {
-    let shop = shop();
-    let layer_of = |successes, kind, key| {
-        let mut live = Recording::new(0).send_evenly(successes, 10, |_| OK).evidence();
-        for requests in live.requests.iter_mut().flat_map(|recent| recent.values_mut()) {
-            requests.error_sampling = 20;
-        }
-        traffic_layer(live, &shop, kind, key)
-    };
-    for (kind, key) in [
-        ("httproute", "shop/checkout"),
-        ("gateway", "infra/edge"),
-        ("service", "shop/cart"),
-    ] {
-        let quiet = layer_of(30, kind, key);
-        assert_eq!(quiet.verdict, Verdict::Unknown, "{kind}: {quiet:?}");
-        assert!(quiet.summary.contains("can miss the failures of"), "{kind}: {quiet:?}");
-        let busy = layer_of(600, kind, key);
-        assert_eq!(busy.verdict, Verdict::Yes, "{kind}: {busy:?}");
-    }
-}
-
-#[test]
-fn a_few_failures_in_a_sample_without_a_success_are_unknown_for_every_object() {
-    let shop = shop();
-    let mut live = Recording::new(0).send_evenly(4, 100, |_| ERROR).evidence();
-    for requests in live.requests.iter_mut().flat_map(|recent| recent.values_mut()) {
-        requests.sampling = 250;
-    }
-    for (kind, key) in [
-        ("httproute", "shop/checkout"),
-        ("gateway", "infra/edge"),
-        ("service", "shop/cart"),
-    ] {
-        let layer = traffic_layer(live.clone(), &shop, kind, key);
-        assert_eq!(layer.verdict, Verdict::Unknown, "{kind}: {layer:?}");
     }
 }

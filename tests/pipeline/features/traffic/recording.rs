@@ -5,13 +5,12 @@ use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::cause::{Cause, CauseEffect};
-use gateway_evidence::counters::{Counters, LastIncrease};
+use gateway_fixtures::fleet_that_serves;
+
 use gateway_evidence::history::{
     EventDetail, HistoryEvent, OutcomeKey, RecordedRequest, RuleHistory, TimeSpent, TrafficHistory,
 };
-use gateway_evidence::live::{
-    AdminFacts, Delivery, EndpointCount, FleetEvidence, LiveEvidence, MaybeKnown, ProxyFacts, SnapshotFacts,
-};
+use gateway_evidence::live::LiveEvidence;
 use gateway_evidence::requests::{OutcomeGroup, RuleId, RuleRequests, Streak, WINDOW_SECONDS};
 use gateway_findings::extension_kind::parse_type_and_name;
 use gateway_findings::report::{Finding, Layer, ReportedObject, Severity};
@@ -21,10 +20,9 @@ use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::sources::Sources;
 use gateway_reports::layers;
 use gateway_reports::traffic::problems::rule_findings;
-use gateway_xds::table::{ResourceType, XdsResources};
 
-const FLEET: &str = "infra/edge";
-const RULE: &str = "httproute/shop/checkout/rule/0";
+pub(super) const FLEET: &str = "infra/edge";
+pub(super) const RULE: &str = "httproute/shop/checkout/rule/0";
 const LISTENER: &str = ":8080 requests infra/edge/http";
 /// The endpoints of the Service `cart`.
 pub(super) const CART: [&str; 3] = ["10.0.0.1:8080", "10.0.0.2:8080", "10.0.0.3:8080"];
@@ -402,51 +400,4 @@ pub(super) fn traffic_layer(mut live: LiveEvidence, pipeline: &Pipeline, kind: &
     let sources = Sources::default();
     let context = ExplainContext::new(pipeline.output(), &sources, Some(&live));
     layers(&context, kind, &ObjectKey::new(namespace, name)).pop().unwrap()
-}
-
-fn fleet_that_serves(table: &XdsResources) -> FleetEvidence {
-    let names = |kind| table.of(kind).iter().map(|resource| resource.name.to_string());
-    let mut deliveries = Vec::new();
-    for kind in ResourceType::ALL {
-        let version = Some(table.of(kind).version_info());
-        deliveries.push(Delivery {
-            kind,
-            sent: version.clone(),
-            acked: version,
-            acked_seconds: Some(60),
-            rejected: None,
-            held: Vec::new(),
-            passages: Vec::new(),
-        });
-    }
-    let admin = AdminFacts {
-        active_listeners: names(ResourceType::Listener).collect(),
-        routes: names(ResourceType::Route).collect(),
-        endpoints: names(ResourceType::Cluster)
-            .map(|name| (name, EndpointCount { healthy: 1, total: 1 }))
-            .collect(),
-        // The counters don't show whether a request has succeeded lately.
-        counters: Counters {
-            successes: names(ResourceType::Cluster)
-                .map(|name| (name, LastIncrease::default()))
-                .collect(),
-            ..Counters::default()
-        },
-        ..AdminFacts::default()
-    };
-    FleetEvidence {
-        snapshot: MaybeKnown::Is(SnapshotFacts {
-            table: XdsResources::clone(table),
-            held_back: None,
-        }),
-        proxies: MaybeKnown::Is(vec![ProxyFacts {
-            node: "envoy".to_owned(),
-            connected: true,
-            connected_seconds: 3_600,
-            deliveries,
-            admin: Some(MaybeKnown::Is(admin)),
-            ..ProxyFacts::default()
-        }]),
-        infra: MaybeKnown::unknown("it wasn't queried"),
-    }
 }

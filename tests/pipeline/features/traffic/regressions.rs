@@ -199,16 +199,17 @@ fn many_requests_near_the_timeout_warn_if_some_exceed_it() {
 }
 
 #[test]
-fn steady_traffic_that_stops_or_drops_by_nine_tenths_warns_until_it_returns() {
+fn long_and_dense_traffic_that_stops_or_drops_by_nine_tenths_warns_until_it_returns() {
     let shop = shop();
-    let mut traffic = healthy(60);
-    assert_eq!(traffic.wait(10).verdict(&shop), "✓");
+    let mut traffic = healthy(1_000);
+    assert_eq!(traffic.wait(40).verdict(&shop), "✓");
     traffic
-        .wait(10)
-        .expect(&shop, "‼ EGX-5133", &["for 20 s", "5 a second"]);
+        .wait(30)
+        .expect(&shop, "‼ EGX-5133", &["for 70 s", "5 a second"]);
     assert_eq!(traffic.send_evenly(25, 200, |_| OK).verdict(&shop), "✓");
-    healthy(60)
-        .send_evenly(15, 2_000, |_| OK)
+
+    healthy(1_000)
+        .send_evenly(40, 2_000, |_| OK)
         .expect(&shop, "‼ EGX-5133", &["fell from 5 a second"]);
 }
 
@@ -216,15 +217,15 @@ fn steady_traffic_that_stops_or_drops_by_nine_tenths_warns_until_it_returns() {
 fn silence_before_a_replica_left_is_no_stop_and_silence_since_then_is() {
     let shop = shop();
     let problems = |complete_seconds: u64| {
-        let mut live = healthy(60).wait(40).evidence();
+        let mut live = healthy(1_000).wait(100).evidence();
         let history = live.history.as_mut().unwrap();
         history.since = history.now - complete_seconds * 1000;
         problems_in(&live, &shop)
     };
     assert_eq!(verdict_of(&problems(10)), "✓");
-    let stopped = problems(20);
+    let stopped = problems(70);
     assert_eq!(verdict_of(&stopped), "‼ EGX-5133");
-    assert!(stopped[0].cause.contains("for 20 s"), "{stopped:#?}");
+    assert!(stopped[0].cause.contains("for 70 s"), "{stopped:#?}");
 }
 
 #[test]

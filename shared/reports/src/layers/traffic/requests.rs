@@ -1,6 +1,5 @@
 //! The part of layer 5 that recent traffic decides: which counts and problems concern an object.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gateway_evidence::cause::CauseEffect;
@@ -9,13 +8,12 @@ use gateway_evidence::health::{NOTABLE_PERCENT, is_at_least_percent};
 use gateway_evidence::history::{HISTORY_SECONDS, Interval, TrafficHistory, add_intervals};
 use gateway_evidence::questions::{Series, describe_rate};
 use gateway_evidence::requests::{RuleId, RuleRequests};
-use gateway_findings::catalogue;
 use gateway_findings::distribution::Distribution;
 use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::shell::ShellCommand;
-use gateway_findings::words::{age, count, list};
+use gateway_findings::words::age;
 use gateway_translate::decision::{ParentDecision, RouteKind};
 use gateway_translate::engine::assembly::RouteId;
 
@@ -24,8 +22,8 @@ use crate::facts::provenance::{GeneratedResources, Provenance};
 use crate::facts::traffic::{ListenerTraffic, RuleProblem};
 use crate::traffic::history::rules_of;
 use crate::traffic::layer4::{tcp, udp};
-use crate::traffic::problems::{has_unknown_health, requests_of, rule_problems};
-use crate::traffic::rule::ServedRule;
+use crate::traffic::problems::{requests_of, rule_problems};
+
 use crate::traffic::{listeners, stages};
 
 /// The ID of the Route that `subject` is; `None` for an object of another kind.
@@ -85,7 +83,7 @@ fn listener_traffic<'f>(
 }
 
 /// Whether `traffic` arrives at one of the Envoy listeners in `provenance`.
-fn is_on_generated_port(traffic: &ListenerTraffic, provenance: &Provenance) -> bool {
+pub(super) fn is_on_generated_port(traffic: &ListenerTraffic, provenance: &Provenance) -> bool {
     let Some(generated) = provenance.get(&traffic.ir_key) else {
         return false;
     };
@@ -126,7 +124,6 @@ pub(super) fn problems(
         problems.extend(listener_problems);
     } else if is_parent {
         problems.extend(listener_problems);
-        problems.extend(failing_routes_problem(context, subject, provenance));
     } else {
         // A policy or a backend gets the problems that blame it.
         problems.extend(problems_that_blame(context, subject, provenance));
@@ -158,51 +155,8 @@ fn route_problems(context: &ExplainContext<'_>, route: &RouteId, provenance: &Pr
     problems
 }
 
-/// The problem that names the Routes of `parent` whose traffic has a problem.
-fn failing_routes_problem(
-    context: &ExplainContext<'_>,
-    parent: &ReportedObject,
-    provenance: &Provenance,
-) -> Option<Problem> {
-    let mut failing: Vec<(&RouteId, &Problem)> = Vec::new();
-    for (route, problems) in rule_problems(context) {
-        let in_fleet = problems.iter().filter(|found| provenance.contains_key(&found.ir_key));
-        let worst = in_fleet
-            .map(|found| &found.problem)
-            .min_by_key(|problem| problem.severity);
-        if let Some(worst) = worst
-            && worst.severity != Severity::Info
-            && is_route_of(context, route, parent)
-        {
-            failing.push((route, worst));
-        }
-    }
-    if failing.is_empty() {
-        return None;
-    }
-    failing.sort_by_key(|(_, worst)| worst.severity);
-
-    let mut cause = format!("the traffic of {} has a problem", count(failing.len(), "Route"));
-    failing.retain(|(route, _)| context.may_name(route.kind.object_kind(), &route.key));
-    let routes: Vec<ReportedObject> = failing
-        .iter()
-        .map(|(route, _)| context.subject(route.kind.kind(), &route.key))
-        .collect();
-    let Some(first) = routes.first() else {
-        return Some(
-            catalogue::ROUTES_FAIL
-                .problem(parent.clone(), cause)
-                .fix(catalogue::ROUTES_FAIL.fix),
-        );
-    };
-    cause = format!("{cause}: {}", list(routes.iter().map(ReportedObject::to_string), "and"));
-    let command = ShellCommand::explain(&first.kind, &first.namespace, &first.name);
-    let problem = catalogue::ROUTES_FAIL.problem(parent.clone(), cause);
-    Some(problem.fix(format!("run `{command}`")).fix(catalogue::ROUTES_FAIL.fix))
-}
-
 /// Whether the traffic of `route` concerns `parent`, whose proxies serve it. Merged Gateways share their proxies.
-fn is_route_of(context: &ExplainContext<'_>, route: &RouteId, parent: &ReportedObject) -> bool {
+pub(super) fn is_route_of(context: &ExplainContext<'_>, route: &RouteId, parent: &ReportedObject) -> bool {
     parent.kind != "Gateway" || names_gateway(context, route, parent)
 }
 
@@ -288,7 +242,7 @@ fn datagram_distributions(context: &ExplainContext<'_>, route: &RouteId, provena
 }
 
 /// Why the counts of the fleets in `provenance` may be incomplete, one sentence each.
-pub(super) fn log_gaps(context: &ExplainContext<'_>, provenance: &Provenance) -> Vec<String> {
+pub(super) fn log_gaps(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> Vec<String> {
     let Some(live) = context.live else {
         return Vec::new();
     };
@@ -304,6 +258,17 @@ pub(super) fn log_gaps(context: &ExplainContext<'_>, provenance: &Provenance) ->
     }
 
     let mut gaps = live.request_gaps.clone();
+    if gaps.is_empty()
+        && let Some(route) = route_id(subject)
+    {
+        let mut rules = provenance
+            .keys()
+            .flat_map(|ir_key| requests_of(context, ir_key, &route));
+        if rules.any(|(_, requests)| requests.may_hide_failures()) {
+            gaps.push("the counts are from a sample, which doesn't show the share of failures".to_owned());
+        }
+    }
+
     if dropped > 0 {
         gaps.push(format!(
             "the proxies couldn't send {dropped} entries of the request log to the agent, so failures may be missing"
@@ -320,118 +285,6 @@ fn recently_dropped(entries: CounterPeriod) -> u64 {
         entries.errors
     } else {
         0
-    }
-}
-
-/// Why the traffic of `subject` can't be judged, if a sampled log shows too little of a rule that it has or is used by.
-pub(super) fn why_inconclusive(
-    context: &ExplainContext<'_>,
-    subject: &ReportedObject,
-    provenance: &Provenance,
-) -> Vec<String> {
-    let mut with_few_successes = BTreeSet::new();
-    let mut with_few_requests = BTreeSet::new();
-    for (ir_key, generated) in provenance {
-        for route in routes_to_judge(context, subject, ir_key, generated) {
-            for (id, requests) in requests_of(context, ir_key, &route) {
-                // A TCP or TLS Route has a single rule.
-                let index = RuleId::parse(&id.rule).map_or(0, |(_, index)| index);
-                if !has_unknown_health(context, id, requests) || !is_rule_of(context, subject, generated, id, index) {
-                    continue;
-                }
-                let rule = describe_rule(context, subject, &route, index);
-                if requests.may_hide_failures() {
-                    with_few_requests.insert(rule);
-                } else {
-                    with_few_successes.insert(rule);
-                }
-            }
-        }
-    }
-
-    let mut reasons = Vec::new();
-    if !with_few_requests.is_empty() {
-        let rules = list(with_few_requests, "and");
-        reasons.push(format!(
-            "the proxies log only a sample of a flood of errors, which can miss the failures of {rules}"
-        ));
-    }
-    if !with_few_successes.is_empty() {
-        let rules = list(with_few_successes, "and");
-        reasons.push(format!(
-            "a sample of the busy proxies' traffic has a few failures and too few successes for {rules}"
-        ));
-    }
-    reasons
-}
-
-/// Whether `subject` is a Gateway, GatewayClass or ListenerSet.
-fn is_parent(subject: &ReportedObject) -> bool {
-    has_listeners(subject) || subject.kind == "GatewayClass"
-}
-
-/// The Routes in the fleet `ir_key` that `subject` is, has, or is used by.
-fn routes_to_judge(
-    context: &ExplainContext<'_>,
-    subject: &ReportedObject,
-    ir_key: &Arc<str>,
-    generated: &GeneratedResources,
-) -> BTreeSet<RouteId> {
-    if let Some(route) = route_id(subject) {
-        return BTreeSet::from([route]);
-    }
-    if !is_parent(subject) {
-        let names = generated.routes.iter().chain(&generated.clusters);
-        let mut routes: BTreeSet<RouteId> = names.filter_map(|name| RuleId::route(name)).collect();
-        for name in &generated.clusters {
-            if let Some(shared) = context.shared_cluster(ir_key, name) {
-                routes.extend(shared.routes.iter().cloned());
-            }
-        }
-        return routes;
-    }
-    let recent = context.live.and_then(|live| live.requests.as_ref());
-    let mut routes = BTreeSet::new();
-    for (id, requests) in recent.into_iter().flatten() {
-        if id.ir_key == *ir_key && requests.is_sampled() {
-            routes.extend(RuleId::route(&id.rule).filter(|route| is_route_of(context, route, subject)));
-        }
-    }
-    routes
-}
-
-/// Whether the rule `id`, which has this `index`, is among what was `generated` from `subject`.
-fn is_rule_of(
-    context: &ExplainContext<'_>,
-    subject: &ReportedObject,
-    generated: &GeneratedResources,
-    id: &RuleId,
-    index: usize,
-) -> bool {
-    if route_id(subject).is_some() {
-        return includes_rule(generated, index);
-    }
-    let mut names = generated.routes.iter().chain(&generated.clusters);
-    let is_layer4 = RuleId::parse(&id.rule).is_none();
-    if is_parent(subject) || is_layer4 || names.any(|name| RuleId::prefix(name) == &*id.rule) {
-        return true;
-    }
-    let rule = ServedRule::from_envoy_name(context, &id.ir_key, &id.rule, None);
-    let Some(destination) = rule.and_then(|rule| rule.ir.destination.as_deref()) else {
-        return false;
-    };
-    let mut shared = destination.backend_cluster_refs.iter();
-    shared.any(|cluster| generated.clusters.contains(&*cluster.name))
-}
-
-/// The rule of `route` with this `index`, as a report on `subject` names it.
-fn describe_rule(context: &ExplainContext<'_>, subject: &ReportedObject, route: &RouteId, index: usize) -> String {
-    if route_id(subject).is_some() {
-        format!("spec.rules[{index}]")
-    } else if context.may_name(route.kind.object_kind(), &route.key) {
-        context.subject(route.kind.kind(), &route.key).to_string()
-    } else {
-        "a Route".to_owned()
     }
 }
 
@@ -470,11 +323,7 @@ impl<'h> RoutePast<'h> {
         let last_request = self.last_request?;
         let end = last_request / 1000 + 1;
         let start = self.intervals.iter().find(|interval| interval.end() + 60 > end)?.start;
-        let series = Series {
-            intervals: &self.intervals,
-            now: end,
-            sampling: 1,
-        };
+        let series = Series::new(&self.intervals, end);
         let total = series.between(start, u64::MAX).total();
         let last = format!("the last was {} ago", self.age_of(last_request));
         if total.logged < 5 {
@@ -510,14 +359,23 @@ pub(super) fn past_notes(
 
     let mut notes = Vec::new();
     let is_fine = problems.iter().all(|problem| problem.severity == Severity::Info);
-    if is_fine && failed >= 3 && failed * 1000 > total {
+    if is_fine && failed * 1000 > total {
         let command = ShellCommand::explain(&subject.kind, &subject.namespace, &subject.name).option("--since", "30m");
         notes.push(format!("{failed} failed earlier, see `{command}`"));
     }
     // The oldest minute of a full history is dropped as a whole.
     let seen_seconds = now.saturating_sub(past.history.since / 1000);
     if seen_seconds + 60 < HISTORY_SECONDS {
-        notes.push(format!("the history goes back {}", age(seen_seconds)));
+        let has_earlier_part = past
+            .intervals
+            .first()
+            .is_some_and(|first| first.end() <= past.history.since / 1000);
+        let extent = if has_earlier_part {
+            "is complete for"
+        } else {
+            "goes back"
+        };
+        notes.push(format!("the history {extent} {}", age(seen_seconds)));
     }
     notes
 }
@@ -537,24 +395,9 @@ pub(super) fn idle_note(
         RouteKind::Tcp | RouteKind::Tls => "no recent connections have ended",
         RouteKind::Udp => "no recent datagrams",
     };
-    // Datagrams are counted by Envoy's counters, which miss none.
-    if route.kind != RouteKind::Udp && provenance.keys().any(|ir_key| is_log_sampled(context, ir_key)) {
-        return Some(format!("{note}, in a sample of the busy proxies' traffic"));
-    }
+
     match RoutePast::new(context, &route, provenance).and_then(|past| past.describe_last_traffic()) {
         Some(last) => Some(format!("{note}: {last}")),
         None => Some(note.to_owned()),
     }
-}
-
-/// Whether the proxies of a fleet log only a part of their successes.
-fn is_log_sampled(context: &ExplainContext<'_>, ir_key: &Arc<str>) -> bool {
-    let Some(recent) = context.live.and_then(|live| live.requests.as_ref()) else {
-        return false;
-    };
-    let whole_fleet = RuleId {
-        ir_key: Arc::clone(ir_key),
-        rule: Arc::default(),
-    };
-    recent.get(&whole_fleet).is_some_and(|requests| requests.sampling > 1)
 }

@@ -20,6 +20,7 @@ pub(super) fn only_rule_problem(ir_key: &Arc<str>, problem: Problem, backend: Op
         backend: backend.map(|backend| backend.object),
         status: Some(0),
         stops_rule: problem.severity == Severity::Error,
+        symptom: None,
         problem,
     }
 }

@@ -4,11 +4,13 @@ use std::borrow::Cow;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::cause::Cause;
+use gateway_evidence::incidents::Symptom;
 use gateway_evidence::questions::is_fixed;
 use gateway_evidence::requests::{OutcomeGroup, RuleId, RuleRequests, TrafficHealth};
 use gateway_findings::catalogue::{self, FindingType};
 use gateway_findings::problem::Problem;
 use gateway_findings::report::{ReportedObject, Severity};
+use gateway_ir::destination::DestinationSetting;
 use gateway_translate::decision::RouteFragment;
 
 use super::backends::{Destination, only_rule_problem};
@@ -81,7 +83,10 @@ pub(in crate::traffic) fn rule_problems(
         let problem = traffic.with_onset_of(stages::with_evidence(problem, group), group, onset);
         let problem =
             history::with_last_change(problem, context, group, || involved_objects(&subject, backend.as_ref()));
-        only_rule_problem(ir_key, problem, backend)
+        RuleProblem {
+            symptom: Some(Symptom::of(group.key())),
+            ..only_rule_problem(ir_key, problem, backend)
+        }
     };
 
     let mut problems = Vec::new();
@@ -93,6 +98,9 @@ pub(in crate::traffic) fn rule_problems(
     }
 
     for group in traffic.failed_groups(failures) {
+        if connections.total() == 0 && !is_current(&group) {
+            continue;
+        }
         let backend = destination.backend(context, &group.endpoints);
         let mut problem = problem_for_outcome(context, &subject, backend.as_ref(), &group);
         problem.severity = if failures.health == TrafficHealth::Failing && is_current(&group) {
@@ -127,6 +135,11 @@ pub(in crate::traffic) fn rule_problems(
     let stopped = volume::problem(subject.clone(), "connections", &traffic);
     problems.extend(stopped.map(|problem| only_rule_problem(ir_key, problem, None)));
     problems
+}
+
+/// The backends of `route` in the fleet `ir_key`.
+pub(in crate::traffic) fn settings<'f>(route: &'f RouteFragment, ir_key: &str) -> Vec<&'f DestinationSetting> {
+    Destination::in_fleet(route, ir_key).settings
 }
 
 /// Whether a proxy's counters show a failing endpoint of `destination`, or no counters are known.
@@ -186,7 +199,7 @@ fn plain_backend_problem(
 }
 
 /// The table from cause to problem.
-fn problem_for_outcome(
+pub(in crate::traffic) fn problem_for_outcome(
     context: &ExplainContext<'_>,
     route: &ReportedObject,
     backend: Option<&RuleBackend<'_>>,

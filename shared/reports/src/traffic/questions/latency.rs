@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use gateway_api::raw_object::RawKind::{BackendTrafficPolicy, EnvoyExtensionPolicy, SecurityPolicy};
 use gateway_evidence::history::{EndpointSeries, TimeSpent, TrafficCounts};
-use gateway_evidence::questions::{
-    LatencyRise, Slowdown, describe_milliseconds, describe_percent, near_timeout, slowdown, slower_than_siblings,
-};
+use gateway_evidence::incidents::Symptom;
+use gateway_evidence::judge::Judge;
+use gateway_evidence::questions::{LatencyRise, Slowdown, describe_milliseconds, describe_percent};
 use gateway_findings::catalogue::{NEAR_TIMEOUT, SLOWER};
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
@@ -36,15 +36,22 @@ pub(in crate::traffic) fn problems(
     traffic: &RuleTraffic<'_>,
 ) -> Vec<RuleProblem> {
     let mut problems = Vec::new();
-    let mut add = |problem: Problem, backend: Option<&RuleBackend<'_>>| {
+
+    let mut add = |problem: Problem, latency: Option<LatencyRise>, backend: Option<&RuleBackend<'_>>| {
         let object = backend.map(|backend| backend.object.clone());
-        problems.push(RuleProblem::new(ir_key, rule.index, problem, object));
+        problems.push(RuleProblem {
+            symptom: latency.map(|latency| Symptom::slow(latency.after)),
+            ..RuleProblem::new(ir_key, rule.index, problem, object)
+        });
     };
     if let Some(problem) = near_timeout_problem(rule, traffic) {
-        add(problem, None);
+        add(problem, None, None);
+    }
+    if !Judge::has_slow_requests(&traffic.whole()) {
+        return problems;
     }
 
-    let of_rule = slowdown(&traffic.whole());
+    let of_rule = traffic.judge.slowdown(&traffic.whole());
     let mut is_explained = false;
     // Filters and the queue come before the choice of a backend.
     if of_rule
@@ -54,15 +61,15 @@ pub(in crate::traffic) fn problems(
         for object in traffic.backends() {
             let setting = traffic.setting_of(object);
             if let Some(backend) = setting.and_then(|setting| RuleBackend::from_setting(rule.context, setting))
-                && let Some(problem) = backend_problem(rule, traffic, object, &backend)
+                && let Some((problem, latency)) = backend_problem(rule, traffic, object, &backend)
             {
-                add(with_weight(problem, rule, &backend), Some(&backend));
+                add(with_weight(problem, rule, &backend), Some(latency), Some(&backend));
                 is_explained = true;
             }
         }
     }
     if !is_explained && let Some(slowdown) = of_rule {
-        add(slower(rule, traffic, &slowdown, None), None);
+        add(slower(rule, traffic, &slowdown, None), Some(slowdown.latency), None);
     }
     problems
 }
@@ -73,13 +80,15 @@ fn backend_problem(
     traffic: &RuleTraffic<'_>,
     object: &ReportedObject,
     backend: &RuleBackend<'_>,
-) -> Option<Problem> {
-    let slowdown = slowdown(&traffic.series(&traffic.with_inherited_past(object)));
+) -> Option<(Problem, LatencyRise)> {
+    let slowdown = traffic
+        .judge
+        .slowdown(&traffic.series(&traffic.with_inherited_past(object)));
     let mut endpoints = traffic.endpoints_of(object);
     endpoints.retain(|series| traffic.has_endpoint(&series.endpoint));
     let slow = slow_endpoints(traffic, &endpoints);
     let Some((_, gap)) = slow.first() else {
-        return Some(slower(rule, traffic, &slowdown?, Some(backend)));
+        return slowdown.map(|slowdown| (slower(rule, traffic, &slowdown, Some(backend)), slowdown.latency));
     };
 
     let addresses: Vec<String> = slow.iter().map(|(address, _)| (*address).to_owned()).collect();
@@ -99,9 +108,12 @@ fn backend_problem(
         problem = problem.fact("pods", list(&pods, "and"));
     }
     let Some(Slowdown { rise, latency }) = slowdown else {
-        return Some(problem);
+        return Some((problem, *gap));
     };
-    Some(traffic.with_onset(problem.fact("in all", latency.to_string()), rise.onset * 1000))
+    Some((
+        traffic.with_onset(problem.fact("in all", latency.to_string()), rise.onset * 1000),
+        *gap,
+    ))
 }
 
 /// Those of `endpoints` that are far slower than the faster half of them.
@@ -123,7 +135,9 @@ fn slow_endpoints<'e>(traffic: &RuleTraffic<'_>, endpoints: &[&'e EndpointSeries
     let mut slow = Vec::new();
     for (series, _) in slower.iter().rev() {
         if !series.endpoint.is_empty()
-            && let Some(gap) = slower_than_siblings(&traffic.series(&series.intervals), &siblings)
+            && let Some(gap) = traffic
+                .judge
+                .slower_than_siblings(&traffic.series(&series.intervals), &siblings)
         {
             slow.push((series.endpoint.as_str(), gap));
         }
@@ -151,7 +165,7 @@ fn main_place(slowdown: &Slowdown) -> (Place, u64) {
 }
 
 /// The problem for `slowdown`, on the object in which the time goes.
-fn slower(
+pub(in crate::traffic) fn slower(
     rule: &ServedRule<'_>,
     traffic: &RuleTraffic<'_>,
     slowdown: &Slowdown,
@@ -214,7 +228,7 @@ fn near_timeout_problem(rule: &ServedRule<'_>, traffic: &RuleTraffic<'_>) -> Opt
     if timeout == 0 {
         return None;
     }
-    let near = near_timeout(&traffic.whole(), timeout)?;
+    let near = traffic.judge.near_timeout(&traffic.whole(), timeout)?;
     let cause = format!(
         "{} of the recent requests took nearly as long as the request timeout of {}",
         describe_percent(near.near, near.total),

@@ -1,6 +1,8 @@
 //! The problems of two questions about a rule: does the gateway or a backend fail requests, and is it worse than before?
 //! `gateway_evidence::questions` has their statistics.
 
+pub(super) mod budget;
+mod fail_closed;
 pub(super) mod latency;
 pub(super) mod outcomes;
 pub(super) mod past;

@@ -6,22 +6,23 @@ use std::sync::Arc;
 use gateway_api::raw_object::RawKind::SecurityPolicy;
 use gateway_evidence::cause::Cause;
 use gateway_evidence::health::{NEARLY_ALL_PERCENT, is_at_least_percent};
+use gateway_evidence::incidents::Symptom;
 use gateway_evidence::live::AdminFacts;
 use gateway_evidence::questions::{FailureVerdict, OutcomeConcern, is_fixed};
-use gateway_evidence::requests::{ClientSet, ListenerId, OutcomeGroup, RuleRequests, TrafficHealth};
+use gateway_evidence::requests::{ClientSet, ListenerId, OutcomeGroup, RuleId, RuleRequests, TrafficHealth};
 use gateway_findings::catalogue::FEWER_SUCCEED;
 use gateway_findings::fix::Fix;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::Severity;
 use serde_json::Value;
 
-use super::past::RuleTraffic;
+use super::fail_closed;
+use super::past::{RuleTraffic, answered};
 use crate::facts::traffic::RuleProblem;
+use crate::traffic::causes::details::Detail;
+use crate::traffic::refusals::BALANCER_ADDRESSES;
 use crate::traffic::rule::{RuleBackend, ServedRule};
 use crate::traffic::{causes, history, stages};
-
-/// The most addresses that a load balancer in front of the proxies is assumed to have.
-const BALANCER_ADDRESSES: u32 = 3;
 
 /// The evidence on the outcomes of one rule in one fleet.
 pub(in crate::traffic) struct RuleOutcomes<'a> {
@@ -30,7 +31,7 @@ pub(in crate::traffic) struct RuleOutcomes<'a> {
     pub(in crate::traffic) traffic: &'a RuleTraffic<'a>,
     pub(in crate::traffic) failures: FailureVerdict,
     /// The requests of the Route's other rules.
-    pub(in crate::traffic) other_rules: Vec<&'a RuleRequests>,
+    pub(in crate::traffic) other_rules: Vec<(&'a RuleId, &'a RuleRequests)>,
     pub(in crate::traffic) admins: &'a [&'a AdminFacts],
 }
 
@@ -44,6 +45,9 @@ struct Responses<'a> {
 impl<'a> RuleOutcomes<'a> {
     /// The problems for failures, and then those for the other outcomes.
     pub(in crate::traffic) fn problems(&self) -> Vec<RuleProblem> {
+        if let Some(problem) = self.fail_closed_problem() {
+            return vec![problem];
+        }
         let mut problems = Vec::new();
         for group in self.traffic.failed_groups(self.failures) {
             problems.push(self.failure_problem(&self.responses(group)));
@@ -57,7 +61,52 @@ impl<'a> RuleOutcomes<'a> {
             }
         }
         problems.extend(login_loop.map(|problem| RuleProblem::new(self.ir_key, self.rule.index, problem, None)));
+        if problems.iter().all(|found| found.problem.severity == Severity::Info)
+            && let Some(problem) = self.unserved_visits_problem()
+        {
+            return vec![problem];
+        }
         problems
+    }
+
+    fn fail_closed_problem(&self) -> Option<RuleProblem> {
+        let fail_closed::ClosedRequests {
+            mut problem,
+            outcome,
+            count,
+            onset,
+        } = fail_closed::requests(&self.rule, self.ir_key, self.traffic)?;
+        if !self.breaks_route(count, Some(onset)) {
+            problem.severity = Severity::Warning;
+        }
+        Some(RuleProblem {
+            symptom: Some(Symptom::Outcome(outcome)),
+            ..RuleProblem::new(self.ir_key, self.rule.index, problem, None)
+        })
+    }
+
+    /// The problem for a quiet rule whose visits have all been turned away for minutes.
+    fn unserved_visits_problem(&self) -> Option<RuleProblem> {
+        let (key, onset) = self.traffic.judge.unserved_visits(&self.traffic.whole())?;
+        let requests = self.traffic.requests;
+        let recent = requests
+            .by_count()
+            .into_iter()
+            .find(|group| group.key() == key)
+            .cloned();
+        let responses =
+            self.responses(recent.or_else(|| self.traffic.recorded_group(Symptom::Outcome(key), onset, u64::MAX))?);
+        let Responses { group, rule, backend } = &responses;
+
+        let mut problem = causes::problem_for_outcome(rule, backend.as_ref(), group, requests);
+        let count = Symptom::Outcome(key).count(&self.traffic.whole().between(onset, u64::MAX));
+        problem.cause = format!(
+            "{}; {count} requests got {} since the last success",
+            problem.cause,
+            stages::describe_response(group)
+        );
+        problem.severity = Severity::Warning;
+        Some(self.rule_problem(problem, &responses, Some(onset), false))
     }
 
     fn responses(&self, group: OutcomeGroup) -> Responses<'a> {
@@ -83,7 +132,7 @@ impl<'a> RuleOutcomes<'a> {
         let Responses { group, rule, backend } = responses;
         let mut problem = causes::problem_for_outcome(rule, backend.as_ref(), group, self.traffic.requests);
         let is_failing = self.failures.health == TrafficHealth::Failing;
-        if !(is_failing && self.breaks_route()) {
+        if !(is_failing && self.breaks_route(unresolved_failures(self.traffic.requests), self.failures.onset)) {
             problem.severity = Severity::Warning;
         }
         let problem = self.with_share(problem, responses);
@@ -113,7 +162,7 @@ impl<'a> RuleOutcomes<'a> {
         let has_risen = concern.onset().is_some();
         if group.cause() == Cause::DirectResponse
             && !has_risen
-            && self.other_rules.iter().any(|other| other.succeeded > 0)
+            && self.other_rules.iter().any(|(_, other)| other.succeeded > 0)
         {
             return None;
         }
@@ -124,7 +173,7 @@ impl<'a> RuleOutcomes<'a> {
             group.cause() == Cause::Redirect && specific.is_some() && !concern.spares_usual_clients;
         let mut problem = match specific {
             Some(problem) => problem,
-            None if has_risen && !requests.serves_none() => fewer_succeed(responses),
+            None if has_risen && !requests.serves_none() => fewer_succeed(rule, backend.as_ref(), group),
             None => causes::problem_for_outcome(rule, backend.as_ref(), group, requests),
         };
         problem.severity = if !is_suspect_redirect && self.is_intended(responses, &concern) {
@@ -162,18 +211,26 @@ impl<'a> RuleOutcomes<'a> {
         denied.count() <= BALANCER_ADDRESSES && routed.without(denied).count() == 0
     }
 
-    /// Whether the failing rules get nearly all requests of the Route.
-    fn breaks_route(&self) -> bool {
-        let mut failing = 0;
-        let mut total = 0;
-        for requests in self.other_rules.iter().chain([&self.traffic.requests]) {
-            let judged = requests.answered() + requests.failed();
-            total += judged;
+    /// Whether nearly all requests of the Route have failed since this rule began at `onset` to fail `own` requests.
+    fn breaks_route(&self, own: u64, onset: Option<u64>) -> bool {
+        let history = self.rule.context.live.and_then(|live| live.history.as_ref());
+        let mut failed = own;
+        let mut served = 0;
+        for (id, requests) in &self.other_rules {
+            failed += unresolved_failures(requests);
             if requests.health() == TrafficHealth::Failing {
-                failing += judged;
+                continue;
             }
+            // The recent requests of a quiet rule would change the answer with each visit.
+            let mut since_onset = 0;
+            if let Some(onset) = onset
+                && let Some(recorded) = history.and_then(|history| history.rules.get(id))
+            {
+                since_onset = answered(&self.traffic.series(&recorded.intervals()).between(onset + 1, u64::MAX));
+            }
+            served += requests.answered().max(since_onset);
         }
-        is_at_least_percent(failing, total, NEARLY_ALL_PERCENT)
+        is_at_least_percent(failed, failed + served, NEARLY_ALL_PERCENT)
     }
 
     /// Adds how many requests had the outcome of `responses`.
@@ -222,15 +279,24 @@ impl<'a> RuleOutcomes<'a> {
         };
         RuleProblem {
             status: Some(group.outcome.status),
+            symptom: Some(Symptom::of(group.key())),
             stops_rule,
             ..RuleProblem::new(self.ir_key, rule.index, problem, blamed)
         }
     }
 }
 
+/// The recent failures, or those since the last success if they are more.
+fn unresolved_failures(requests: &RuleRequests) -> u64 {
+    requests.failed().max(requests.failures_after_last_success())
+}
+
 /// The problem for an outcome that has risen, and has no problem of its own.
-fn fewer_succeed(responses: &Responses<'_>) -> Problem {
-    let Responses { group, rule, backend } = responses;
+pub(in crate::traffic) fn fewer_succeed(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    group: &OutcomeGroup,
+) -> Problem {
     let response = stages::describe_response(group);
     let problem = match backend {
         Some(backend) => {
@@ -258,7 +324,7 @@ fn has_allow_list(rule: &ServedRule<'_>, denials: &OutcomeGroup) -> bool {
         return false;
     };
     denials.cause() == Cause::Denied
-        && denials.outcome.details.contains("rbac")
+        && Detail::Authorization.is_in(&denials.outcome)
         && rules
             .iter()
             .all(|rule| rule.pointer("/principal/clientCIDRs").is_some())

@@ -1,20 +1,24 @@
 //! The traffic of one rule with its past: as a whole, and for each backend and endpoint that it still has.
 
+use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::net::{IpAddr, SocketAddr};
 
 use gateway_evidence::cause::CauseEffect;
 use gateway_evidence::history::{
-    EndpointSeries, EventDetail, HistoryEvent, Interval, OutcomeKey, RuleHistory, TrafficCounts, add_intervals,
+    EndpointSeries, EventDetail, HistoryEvent, Interval, OutcomeKey, RuleHistory, TrafficCounts, TrafficHistory,
+    add_intervals,
 };
-use gateway_evidence::questions::{
-    FailureVerdict, OutcomeConcern, RulePast, Series, describe_percent, judge_failures, judge_outcome,
-};
+use gateway_evidence::incidents::{RecordedIncident, Symptom};
+use gateway_evidence::judge::Judge;
+use gateway_evidence::questions::{FailureVerdict, OutcomeConcern, RulePast, Series, describe_percent};
 use gateway_evidence::requests::{OutcomeGroup, RuleId, RuleRequests};
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
 use gateway_findings::words::age;
 use gateway_ir::destination::DestinationSetting;
 
+use super::budget;
 use crate::facts::ExplainContext;
 use crate::traffic::{events, history};
 
@@ -28,13 +32,19 @@ pub(in crate::traffic) struct RuleTraffic<'a> {
     events: Vec<&'a HistoryEvent>,
     /// The time of the query, in milliseconds since 1970; 0 without a history.
     now: u64,
-    /// From when on the history is complete, in milliseconds since 1970.
-    pub(super) complete_since: u64,
+    pub(super) judge: Judge,
+    recorded: Option<&'a RuleHistory>,
     /// Its intervals; none without a history.
     whole: Vec<Interval>,
-    endpoints: Vec<EndpointSeries>,
+    /// Unpacked only for a rule that needs them.
+    endpoints: OnceCell<Vec<EndpointSeries>>,
     /// When its last request ended, in milliseconds since 1970.
     pub(super) last_request: Option<u64>,
+}
+
+/// How many of `counts` show that the backend works.
+pub(super) fn answered(counts: &TrafficCounts) -> u64 {
+    counts.succeeded.estimated + counts.with_effect(CauseEffect::Answer).estimated
 }
 
 /// Whether `setting` is made from the Service, ServiceImport or Backend `object`.
@@ -64,40 +74,54 @@ impl<'a> RuleTraffic<'a> {
         settings: Vec<&'a DestinationSetting>,
     ) -> Self {
         let history = context.live.and_then(|live| live.history.as_ref());
+        Self::in_history(context, history, id, requests, settings)
+    }
+
+    /// The same with this `history`.
+    pub(in crate::traffic) fn in_history(
+        context: &'a ExplainContext<'a>,
+        history: Option<&'a TrafficHistory>,
+        id: &RuleId,
+        requests: &'a RuleRequests,
+        settings: Vec<&'a DestinationSetting>,
+    ) -> Self {
         let recorded = history.and_then(|history| history.rules.get(id));
         let events = match RuleId::route(&id.rule) {
             Some(route) => events::for_route(context, &id.ir_key, &route),
             None => Vec::new(),
         };
+        let whole = recorded.map(RuleHistory::intervals).unwrap_or_default();
         Self {
             context,
             requests,
             settings,
+            judge: budget::judge(context, history, id, &events, &whole),
             events,
             now: history.map_or(0, |history| history.now),
-            complete_since: history.map_or(0, |history| history.since),
-            whole: recorded.map(RuleHistory::intervals).unwrap_or_default(),
-            endpoints: recorded.map(RuleHistory::series).unwrap_or_default(),
+            recorded,
+            whole,
+            endpoints: OnceCell::new(),
             last_request: recorded.and_then(RuleHistory::last_request),
         }
     }
 
     /// `intervals` of the rule or of a part of it, as of the query.
     pub(super) const fn series<'i>(&self, intervals: &'i [Interval]) -> Series<'i> {
-        Series {
-            intervals,
-            now: self.now / 1000,
-            sampling: self.requests.sampling,
-        }
+        Series::new(intervals, self.now / 1000)
+    }
+
+    fn endpoints(&self) -> &[EndpointSeries] {
+        self.endpoints
+            .get_or_init(|| self.recorded.map(RuleHistory::series).unwrap_or_default())
     }
 
     /// The series of the whole rule.
-    pub(super) fn whole(&self) -> Series<'_> {
+    pub(in crate::traffic) fn whole(&self) -> Series<'_> {
         self.series(&self.whole)
     }
 
     /// The setting of `backend`, if the rule still has it.
-    pub(super) fn setting_of(&self, backend: &ReportedObject) -> Option<&'a DestinationSetting> {
+    pub(in crate::traffic) fn setting_of(&self, backend: &ReportedObject) -> Option<&'a DestinationSetting> {
         self.settings
             .iter()
             .copied()
@@ -117,15 +141,21 @@ impl<'a> RuleTraffic<'a> {
         has_none || self.settings.iter().any(|setting| may_have_endpoint(setting, address))
     }
 
-    /// The backends that the rule still has, and that had requests.
-    pub(super) fn backends(&self) -> Vec<&ReportedObject> {
+    /// The backends that had requests.
+    fn recorded_backends(&self) -> Vec<&ReportedObject> {
         let mut backends: Vec<&ReportedObject> = self
-            .endpoints
+            .endpoints()
             .iter()
             .filter_map(|series| series.backend.as_ref())
             .collect();
         backends.sort();
         backends.dedup();
+        backends
+    }
+
+    /// The backends that the rule still has, and that had requests.
+    pub(super) fn backends(&self) -> Vec<&ReportedObject> {
+        let mut backends = self.recorded_backends();
         backends.retain(|backend| self.setting_of(backend).is_some());
         backends
     }
@@ -133,7 +163,7 @@ impl<'a> RuleTraffic<'a> {
     /// The series of the endpoints of `backend`, including those that are gone.
     pub(super) fn endpoints_of(&self, backend: &ReportedObject) -> Vec<&EndpointSeries> {
         let is_its = |series: &&EndpointSeries| series.backend.as_ref() == Some(backend);
-        self.endpoints.iter().filter(is_its).collect()
+        self.endpoints().iter().filter(is_its).collect()
     }
 
     fn intervals_of(&self, backend: &ReportedObject) -> Vec<Interval> {
@@ -154,12 +184,13 @@ impl<'a> RuleTraffic<'a> {
 
     /// The verdict on its failures.
     pub(in crate::traffic) fn failures(&self) -> FailureVerdict {
-        if self.whole.is_empty() || self.requests.last_failures.is_empty() {
-            return judge_failures(self.requests, None);
+        let requests = self.with_recorded_run();
+        if self.whole.is_empty() || requests.last_failures.is_empty() {
+            return self.judge.failures(self.requests, None);
         }
-        let mut current: Vec<&EndpointSeries> = self.endpoints.iter().collect();
+        let mut current: Vec<&EndpointSeries> = self.endpoints().iter().collect();
         current.retain(|series| !self.is_of_removed_backend(series));
-        let whole = if current.len() == self.endpoints.len() {
+        let whole = if current.len() == self.endpoints().len() {
             self.whole.clone()
         } else {
             add_intervals(current.iter().flat_map(|series| &series.intervals))
@@ -182,7 +213,88 @@ impl<'a> RuleTraffic<'a> {
             edits: self.edits(),
             served_by_remaining: self.served_by_remaining(&remaining, &gone),
         };
-        judge_failures(self.requests, Some(&past))
+        self.judge.failures(&requests, Some(&past))
+    }
+
+    /// Its recent requests, with the last success and the failures since then if only the history has those, as after a
+    /// silence or a restart of the agent.
+    fn with_recorded_run(&self) -> Cow<'a, RuleRequests> {
+        let mut requests = Cow::Borrowed(self.requests);
+        let unanswered = self
+            .whole
+            .iter()
+            .rev()
+            .take_while(|interval| answered(&interval.counts) == 0);
+        let failed: u64 = unanswered
+            .map(|interval| Symptom::Failures.count(&interval.counts))
+            .sum();
+        if requests.last_success.is_some() || failed + requests.failures_since_success == 0 {
+            return requests;
+        }
+
+        let completed = requests.to_mut();
+        let age_of = |second: u64| self.now.saturating_sub(second * 1000);
+        let last_answered = self.whole.iter().rfind(|interval| answered(&interval.counts) > 0);
+        completed.last_success = last_answered.map(|interval| age_of(interval.start));
+        completed.failures_since_success = completed.failures_since_success.max(failed);
+        if completed.last_failures.is_empty() {
+            completed
+                .last_failures
+                .extend(self.last_request.map(|at| self.now.saturating_sub(at)));
+            // Anything may have changed while the history was incomplete.
+            let changes = self.judge.rollouts.iter().chain([&self.judge.complete_since]);
+            completed.restarted = changes.map(|at| age_of(*at)).chain(self.edits()).min();
+        }
+        requests
+    }
+
+    /// The incidents in its intervals that end after the second `from`.
+    pub(in crate::traffic) fn recorded_incidents(&self, judges_latency: bool, from: u64) -> Vec<RecordedIncident> {
+        let backends = self.recorded_backends();
+        let mut of_backends = Vec::new();
+        if backends.len() > 1 {
+            of_backends.extend(backends.into_iter().map(|backend| self.with_inherited_past(backend)));
+        }
+        let mut timed: Vec<Series<'_>> = of_backends.iter().map(|intervals| self.series(intervals)).collect();
+        if judges_latency {
+            timed.push(self.whole());
+        }
+        self.judge.incidents(&self.whole(), &timed, from)
+    }
+
+    /// The endpoints that had requests with `symptom` between the seconds `from` and `until`.
+    pub(in crate::traffic) fn affected_endpoints(
+        &self,
+        symptom: Symptom,
+        from: u64,
+        until: u64,
+    ) -> Vec<&EndpointSeries> {
+        let is_affected = |interval: &Interval| {
+            interval.end() > from && interval.start < until && symptom.count(&interval.counts) > 0
+        };
+        self.endpoints()
+            .iter()
+            .filter(|series| series.intervals.iter().any(is_affected))
+            .collect()
+    }
+
+    /// The most frequent outcome with `symptom` between the seconds `from` and `until`. The history has only its cause
+    /// and status, and the group counts no recent request.
+    pub(in crate::traffic) fn recorded_group(&self, symptom: Symptom, from: u64, until: u64) -> Option<OutcomeGroup> {
+        let counts = self.whole().between(from, until);
+        let affected = counts.others.iter().filter(|(key, _)| symptom.includes(**key));
+        let (key, _) = affected.max_by_key(|(_, count)| count.estimated)?;
+        let mut endpoints = Vec::new();
+        for series in self.affected_endpoints(Symptom::Outcome(*key), from, until) {
+            if !series.endpoint.is_empty() {
+                endpoints.push(series.endpoint.clone());
+            }
+        }
+        Some(OutcomeGroup {
+            first: self.now.saturating_sub(from * 1000),
+            endpoints,
+            ..OutcomeGroup::from_key(*key)
+        })
     }
 
     /// How many milliseconds ago the objects of its Route were edited, the latest first.
@@ -197,6 +309,13 @@ impl<'a> RuleTraffic<'a> {
             }
         }
         ages
+    }
+
+    /// Whether an object of its Route was edited after this `second`.
+    pub(in crate::traffic) fn is_edited_after(&self, second: u64) -> bool {
+        self.edits()
+            .first()
+            .is_some_and(|age| self.now.saturating_sub(*age) / 1000 > second)
     }
 
     /// How many requests the `remaining` endpoints have served lately, if they served them without a failure while the
@@ -235,7 +354,7 @@ impl<'a> RuleTraffic<'a> {
     /// The backend that nearly all requests of `group` were sent to, according to the history.
     pub(in crate::traffic) fn main_backend(&self, group: &OutcomeGroup) -> Option<&ReportedObject> {
         let count = |series: &EndpointSeries| self.count_of(series, group.key(), self.window_start(group));
-        let all: u64 = self.endpoints.iter().map(count).sum();
+        let all: u64 = self.endpoints().iter().map(count).sum();
         self.backends().into_iter().find(|backend| {
             let own: u64 = self.endpoints_of(backend).into_iter().map(count).sum();
             own > 0 && 5 * own >= 4 * all
@@ -244,7 +363,7 @@ impl<'a> RuleTraffic<'a> {
 
     /// `group` without the endpoints that the rule no longer has; `None` if all its requests went to removed backends.
     pub(in crate::traffic) fn current(&self, group: &OutcomeGroup) -> Option<OutcomeGroup> {
-        let mut sources: Vec<&EndpointSeries> = self.endpoints.iter().collect();
+        let mut sources: Vec<&EndpointSeries> = self.endpoints().iter().collect();
         sources.retain(|series| self.count_of(series, group.key(), self.window_start(group)) > 0);
         let is_removed = !sources.is_empty() && sources.iter().all(|series| self.is_of_removed_backend(series));
         (!is_removed).then(|| self.with_current_endpoints(group))
@@ -256,14 +375,13 @@ impl<'a> RuleTraffic<'a> {
         group
     }
 
-    /// The outcome of the outage that no request has ended, if none is recent or the configuration has changed since.
+    /// The outcome of an outage, if the configuration has changed and no request has ended since.
     pub(in crate::traffic) fn unresolved_outage(&self, failures: FailureVerdict) -> Option<OutcomeGroup> {
-        let outage = if failures.awaits_request {
-            self.requests.by_count().into_iter().find(|group| group.failed)
-        } else {
-            self.requests.outage.as_ref()
-        };
-        Some(self.with_current_endpoints(outage?))
+        if !failures.awaits_request {
+            return None;
+        }
+        let recent = self.requests.by_count().into_iter().find(|group| group.failed).cloned();
+        Some(self.with_current_endpoints(&recent.or_else(|| self.earlier_failures(failures))?))
     }
 
     /// The failures that need a problem: the most frequent kind, and the others that are more than stray errors.
@@ -278,38 +396,37 @@ impl<'a> RuleTraffic<'a> {
             }
         }
         if groups.is_empty() {
-            groups.extend(failures.onset.and_then(|onset| self.earlier_failures(onset)));
+            groups.extend(self.earlier_failures(failures).and_then(|group| self.current(&group)));
         }
         groups
     }
 
-    /// The most frequent failure since `onset`. The history has only its cause and status, and the group counts no
-    /// recent request.
-    fn earlier_failures(&self, onset: u64) -> Option<OutcomeGroup> {
-        let counts = self.whole().between(onset, u64::MAX);
-        let failures = counts.others.iter().filter(|(key, _)| key.cause.is_failure());
-        let (key, _) = failures.max_by_key(|(_, count)| count.estimated)?;
-        let mut endpoints = Vec::new();
-        for series in &self.endpoints {
-            if !series.endpoint.is_empty() && self.count_of(series, *key, onset) > 0 {
-                endpoints.push(series.endpoint.clone());
-            }
+    /// The most frequent of the `failures`, if none is recent.
+    fn earlier_failures(&self, failures: FailureVerdict) -> Option<OutcomeGroup> {
+        if let Some(outage) = &self.requests.outage {
+            return Some(outage.clone());
         }
-        self.current(&OutcomeGroup {
-            last: self.requests.last_failures.first().copied().unwrap_or_default(),
-            first: self.now.saturating_sub(onset * 1000),
-            endpoints,
-            ..OutcomeGroup::from_key(*key)
+        Some(OutcomeGroup {
+            last: self
+                .with_recorded_run()
+                .last_failures
+                .first()
+                .copied()
+                .unwrap_or_default(),
+            ..self.recorded_group(Symptom::Failures, failures.onset?, u64::MAX)?
         })
     }
 
     /// What is wrong with `group`, which is no failure.
     pub(in crate::traffic) fn concern(&self, group: &OutcomeGroup) -> Option<OutcomeConcern> {
-        let of_backend = match self.main_backend(group) {
-            Some(backend) if self.settings.len() > 1 => self.with_inherited_past(backend),
-            _ => Vec::new(),
-        };
-        judge_outcome(group, self.requests, &[self.whole(), self.series(&of_backend)])
+        let mut of_backend = Vec::new();
+        if self.settings.len() > 1
+            && let Some(backend) = self.main_backend(group)
+        {
+            of_backend = self.with_inherited_past(backend);
+        }
+        self.judge
+            .outcome(group, self.requests, &[self.whole(), self.series(&of_backend)])
     }
 
     /// Whether any request has succeeded within the history.
@@ -317,13 +434,36 @@ impl<'a> RuleTraffic<'a> {
         self.requests.succeeded > 0 || self.whole.iter().any(|interval| interval.counts.succeeded.logged > 0)
     }
 
-    /// Adds how many requests have failed since the onset, unless the recent ones say it all.
+    /// Adds what the recent requests with one outcome don't say: the other failures, and those since the onset.
     pub(in crate::traffic) fn with_all_failures(
         &self,
         mut problem: Problem,
         unit: &str,
         failures: FailureVerdict,
     ) -> Problem {
+        let requests = self.with_recorded_run();
+        if requests.others.iter().filter(|group| group.failed).count() > 1 {
+            problem.cause = format!(
+                "{}; {} of {} failed in all",
+                problem.cause,
+                requests.failed(),
+                requests.total()
+            );
+        }
+        if requests.total() == 0
+            && requests.failures_after_last_success() > 0
+            && let Some(last) = requests.last_failures.first()
+        {
+            problem.cause = format!(
+                "{}, the last one {} ago, and none has succeeded since",
+                problem.cause,
+                age(last / 1000)
+            );
+            problem = problem.fix(format!(
+                "if that is fixed, one successful {unit} ends this: `kubectl gateway trace URL --live`"
+            ));
+        }
+
         let Some(onset) = failures.onset else { return problem };
         let counts = self.whole().between(onset, u64::MAX);
         let failed = counts.with_effect(CauseEffect::Failure).estimated;
@@ -349,6 +489,9 @@ impl<'a> RuleTraffic<'a> {
 
     /// Adds when `problem` began, in milliseconds since 1970, and what changed before.
     pub(in crate::traffic) fn with_onset(&self, problem: Problem, onset: u64) -> Problem {
+        if self.judge.has_unseen_past && self.whole.first().is_some_and(|first| onset / 1000 < first.end()) {
+            return problem.fact("began", "unknown: the history is too short to show what was usual");
+        }
         events::with_onset(problem, self.context, &self.events, onset)
     }
 

@@ -1,6 +1,6 @@
 //! The problem for steady traffic that has stopped.
 
-use gateway_evidence::questions::{describe_rate, rate_drop_since};
+use gateway_evidence::questions::describe_rate;
 use gateway_findings::catalogue::TRAFFIC_STOPPED;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
@@ -11,7 +11,7 @@ use super::past::RuleTraffic;
 /// The problem on `route`, if the requests or connections of one of its rules have stopped. `what` names them.
 pub(in crate::traffic) fn problem(route: ReportedObject, what: &str, traffic: &RuleTraffic<'_>) -> Option<Problem> {
     let series = traffic.whole();
-    let drop = rate_drop_since(&series, traffic.last_request?, traffic.complete_since)?;
+    let drop = traffic.judge.stopped_traffic(&series, traffic.last_request?)?;
     let before = describe_rate(drop.before);
     let cause = if drop.after > 0.0 {
         format!("{what} fell from {before} to {}", describe_rate(drop.after))

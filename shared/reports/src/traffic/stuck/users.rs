@@ -168,6 +168,7 @@ impl<'f> ClusterUser<'f> {
             backend,
             status: None,
             stops_rule: false,
+            symptom: None,
             problem,
         };
         (route, rule_problem)
