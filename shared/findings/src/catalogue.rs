@@ -584,7 +584,7 @@ catalogue! {
         "Compare the clients' credentials, addresses and request rate with the policy.";
     ENVOY_ERROR = 5119, Error, "Envoy responds with an error",
         Envoy, Lasting, OftenIntendedOutcome, rests on [], means [],
-        "A filter of Envoy responds with a status of 500 or more: fault injection, admission control, a script or a module.",
+        "Envoy responds with a status of 500 or more: for a broken rule, fault injection, admission control, a script or a module.",
         "Change the field that the finding names. Envoy's response code details name the filter.";
     ROUTES_FAIL = 5120, Warning, "Requests to Routes of the Gateway fail",
         Envoy, Lasting, Mistake, rests on [], means [],

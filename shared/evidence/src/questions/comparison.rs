@@ -201,4 +201,30 @@ mod tests {
         assert_eq!(compare(&busy, &quiet), Comparison::TooLittleTraffic);
         assert_eq!(compare(&quiet, &busy), Comparison::TooLittleTraffic);
     }
+
+    #[test]
+    fn gate_among_many_routes_ignores_additional_404s_but_not_those_that_replace_successes() {
+        let exactly = |count| SampledCount {
+            estimated: count,
+            logged: count,
+        };
+        let with = |succeeded, not_found| {
+            let key = OutcomeKey {
+                cause: Cause::ClientError,
+                status: 404,
+            };
+            let counts = TrafficCounts {
+                succeeded: exactly(succeeded),
+                others: [(key, exactly(not_found))].into(),
+                ..TrafficCounts::default()
+            };
+            Period { seconds: 100, counts }
+        };
+        let judge = Judge::of_gate(1, 300);
+        assert_eq!(judge.compare(&with(200, 3), &with(200, 150)), Comparison::NoWorse);
+        assert!(matches!(
+            judge.compare(&with(200, 3), &with(100, 100)),
+            Comparison::Worse(_)
+        ));
+    }
 }
