@@ -27,11 +27,7 @@ pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>)
         printed.out,
         printed.err
     );
-    wait::within(WAIT_TIMEOUT, "no running agent", async || {
-        ensure!(cluster.agents().await?.is_empty(), "agents still run");
-        Ok(())
-    })
-    .await?;
+    wait_until_agents_have_ended(&cluster).await?;
     install_as_helm_release(&cluster).await?;
     // Envoy Gateway's own certgen doesn't make it.
     kubectl
@@ -205,11 +201,7 @@ async fn accepted_by_envoy_gateway(cluster: &Cluster, namespace: &str) -> anyhow
             "--replicas=0",
         ])
         .await?;
-    wait::within(WAIT_TIMEOUT, "no running agent", async || {
-        ensure!(cluster.agents().await?.is_empty(), "agents still run");
-        Ok(())
-    })
-    .await?;
+    wait_until_agents_have_ended(cluster).await?;
     kubectl.apply(&[&limit(namespace)]).await?;
     let accepted = json!({
         "type": "Accepted", "status": "True", "reason": "Accepted", "message": "Policy has been accepted.",
@@ -262,4 +254,14 @@ async fn install_as_helm_release(cluster: &Cluster) -> anyhow::Result<()> {
     }
     let list = json!({ "apiVersion": "v1", "kind": "List", "items": items });
     cluster.kubectl.apply(&[&list.to_string()]).await
+}
+
+/// A terminating agent still writes statuses while it waits for a successor.
+async fn wait_until_agents_have_ended(cluster: &Cluster) -> anyhow::Result<()> {
+    wait::within(WAIT_TIMEOUT, "no running agent", async || {
+        let selection = ["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"];
+        ensure!(cluster.kubectl.list(&selection).await?.is_empty(), "agents still run");
+        Ok(())
+    })
+    .await
 }
