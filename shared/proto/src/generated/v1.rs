@@ -165,7 +165,7 @@ pub struct ConnectedRequest {
     /// Whose recent requests to include: an explain.RequestScope as JSON. Empty for none.
     #[prost(bytes = "vec", tag = "1")]
     pub requests_of: ::prost::alloc::vec::Vec<u8>,
-    /// The sampling rates that the calling replica needs for the request logs that it receives, as JSON. Empty for none.
+    /// Ignored. A replica of an earlier release sends the sampling rates that it needs for the request log.
     #[prost(bytes = "vec", tag = "2")]
     pub wanted_sampling: ::prost::alloc::vec::Vec<u8>,
     /// The IDs of new rate limit rules. The response waits briefly for the services to reply to them, and has no proxies.
