@@ -308,9 +308,8 @@ impl Tally {
                 ..EndpointRecord::default()
             });
         }
-        if let Some(endpoint) = self.endpoint_record(address)
-            && endpoint.first <= at
-        {
+        if let Some(endpoint) = self.endpoint_record(address) {
+            endpoint.first = endpoint.first.min(at);
             endpoint.last_failure = endpoint.last_failure.max(at);
             endpoint.failed.add(at, weight);
             endpoint.successes_in_a_row = 0;
@@ -646,7 +645,21 @@ mod tests {
             }
         }
         let endpoint = &read(&tally, 103_000).endpoints[0];
-        assert_eq!((endpoint.failed, endpoint.succeeded), (3, 8));
+        assert_eq!((endpoint.failed, endpoint.succeeded), (4, 16));
+    }
+
+    #[test]
+    fn an_endpoint_has_all_its_failures_in_any_order_of_the_workers_batches() {
+        let early = [(GOOD, 99_990), (BAD, 100_000), (BAD, 100_010), (BAD, 100_020)];
+        let late = [(BAD, 100_030), (BAD, 100_040), (BAD, 100_050), (BAD, 100_060)];
+        for batches in [[early, late], [late, early]] {
+            let mut tally = Tally::default();
+            for (line, at) in batches.concat() {
+                add(&mut tally, line, at);
+            }
+            let endpoint = &read(&tally, 101_000).endpoints[0];
+            assert_eq!((endpoint.failed, endpoint.succeeded, endpoint.first), (7, 0, 1000));
+        }
     }
 
     #[test]

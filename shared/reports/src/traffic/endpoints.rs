@@ -43,8 +43,9 @@ fn failing(
     }
 
     // If all endpoints fail some requests, each has a short run of failures at times.
-    let at_all_endpoints: u64 = requests.endpoints.iter().map(|attempts| attempts.failed).sum();
-    let failed_elsewhere = at_all_endpoints.saturating_sub(logged.iter().map(|(_, failed)| failed).sum());
+    let failed_elsewhere = requests
+        .failed()
+        .saturating_sub(logged.iter().map(|(_, failed)| failed).sum());
     if is_at_least_percent(failed_elsewhere, requests.answered(), WIDESPREAD_PERCENT) {
         logged.retain(|(_, failed)| *failed >= CONCLUSIVE_FAILURES);
     }
