@@ -5,7 +5,7 @@ use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::suppression::suppresses;
 
 use super::ExplainContext;
-use super::traffic::RuleProblems;
+use super::traffic::{RuleProblem, RuleProblems};
 
 /// Whether the annotation of `object` lists `code`.
 pub fn is_suppressed_on(context: &ExplainContext<'_>, object: &ReportedObject, code: &str) -> bool {
@@ -54,11 +54,16 @@ pub(crate) fn acknowledge_rule_problems(context: &ExplainContext<'_>, problems: 
     for (route, of_route) in problems {
         let route = context.subject(route.kind.kind(), &route.key);
         for found in of_route {
-            acknowledge(context, &route, &mut found.problem);
-            if let Some(backend) = &found.backend {
-                acknowledge(context, backend, &mut found.problem);
-            }
-            found.stops_rule &= found.problem.acknowledged.is_none();
+            acknowledge_rule_problem(context, &route, found);
         }
     }
+}
+
+/// Acknowledges `found` if its object, its backend or `route` suppresses it.
+pub(crate) fn acknowledge_rule_problem(context: &ExplainContext<'_>, route: &ReportedObject, found: &mut RuleProblem) {
+    acknowledge(context, route, &mut found.problem);
+    if let Some(backend) = &found.backend {
+        acknowledge(context, backend, &mut found.problem);
+    }
+    found.stops_rule &= found.problem.acknowledged.is_none();
 }

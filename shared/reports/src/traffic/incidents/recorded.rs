@@ -7,7 +7,7 @@ use gateway_ir::destination::DestinationSetting;
 use gateway_translate::decision::RouteFragment;
 
 use crate::facts::ExplainContext;
-use crate::facts::suppression::acknowledge;
+use crate::facts::suppression::acknowledge_rule_problem;
 use crate::facts::traffic::RuleProblem;
 use crate::traffic::layer4::tcp;
 use crate::traffic::questions::past::RuleTraffic;
@@ -61,18 +61,11 @@ impl<'a> PresentRule<'a> {
 
         let mut problem = self.problem(traffic, incident, backend.as_ref())?;
         problem.severity = incident.level;
-        acknowledge(
-            self.context,
-            &self.context.subject(self.route.kind.kind(), &self.route.key),
-            &mut problem,
-        );
         let index = self.http.map_or(0, |rule| rule.index);
-        Some(RuleProblem::new(
-            &self.id.ir_key,
-            index,
-            problem,
-            backend.map(|backend| backend.object),
-        ))
+        let mut found = RuleProblem::new(&self.id.ir_key, index, problem, backend.map(|backend| backend.object));
+        let route = self.context.subject(self.route.kind.kind(), &self.route.key);
+        acknowledge_rule_problem(self.context, &route, &mut found);
+        Some(found)
     }
 
     fn problem(
