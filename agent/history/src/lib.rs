@@ -3,4 +3,5 @@
 pub mod changes;
 pub mod journal;
 pub mod keeper;
+mod locking;
 pub mod request_log;

@@ -19,7 +19,7 @@ use gateway_agent_diagnosis::evidence::peers::Peers;
 use gateway_agent_diagnosis::evidence::pods::ProxyPods;
 use gateway_agent_diagnosis::evidence::rate_limits::RateLimitStatus;
 use gateway_agent_diagnosis::evidence::write_time::WriteTimeSource;
-use gateway_agent_diagnosis::keeping::checkpoint::Checkpoint;
+use gateway_agent_diagnosis::keeping::checkpoint::HistoryCheckpoint;
 use gateway_agent_diagnosis::keeping::hand_over::HandOver;
 use gateway_agent_diagnosis::keeping::ready_proxies;
 use gateway_agent_diagnosis::paging::Pager;
@@ -438,7 +438,7 @@ impl<'s> Components<'s> {
         if let (Some(host), Some(host_settings)) = (host, &settings.host) {
             let following = ready_proxies::follow_host(keeper.clone(), host.status());
             tasks.spawn(self.stop.clone().run_until_cancelled_owned(following));
-            let checkpoint = Checkpoint::restore(keeper, &host_settings.state_dir);
+            let checkpoint = HistoryCheckpoint::restore(keeper, &host_settings.state_dir);
             tasks.spawn_endless("history checkpoint", checkpoint.clone().run());
             return HistoryHeir::File(checkpoint, Box::new(evidence.clone()));
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::SystemTime;
 
 use gateway_agent_diagnosis::evidence::EvidenceSources;
-use gateway_agent_diagnosis::keeping::checkpoint::Checkpoint;
+use gateway_agent_diagnosis::keeping::checkpoint::HistoryCheckpoint;
 use gateway_agent_diagnosis::keeping::hand_over::HandOver;
 use gateway_agent_support::program::errors::error_text;
 use tracing::warn;
@@ -15,7 +15,7 @@ pub(super) enum HistoryHeir {
     /// Nothing does, or there is no history.
     Nothing,
     /// The state directory.
-    File(Checkpoint, Box<EvidenceSources>),
+    File(HistoryCheckpoint, Box<EvidenceSources>),
     /// Another replica.
     Replica(HandOver),
 }

@@ -34,6 +34,7 @@ pub struct Counters {
     /// The datagrams that an authorization rule dropped, at any listener.
     pub denied_datagrams: CounterPeriod,
     /// When the endpoints of each cluster last responded without an error. A cluster that never did is left out.
+    /// Only a replica of an earlier release reads it.
     pub successes: BTreeMap<String, LastIncrease>,
 }
 

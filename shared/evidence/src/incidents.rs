@@ -4,13 +4,13 @@ use gateway_findings::report::Severity;
 
 use crate::cause::CauseEffect;
 use crate::history::{Interval, OutcomeKey, TrafficCounts};
-use crate::judge::Judge;
+use crate::judge::TrafficJudge;
 use crate::questions::episodes::last_episode;
 use crate::questions::{Series, Slowdown, is_same_outcome};
 
 /// Which requests an incident affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Symptom {
+pub enum TrafficSymptom {
     /// Those that the gateway or a backend failed.
     Failures,
     /// Those with this outcome.
@@ -19,7 +19,7 @@ pub enum Symptom {
     Slow(u64),
 }
 
-impl Symptom {
+impl TrafficSymptom {
     /// The requests that are judged together with those that had `outcome`.
     pub const fn of(outcome: OutcomeKey) -> Self {
         if outcome.cause.is_failure() {
@@ -72,13 +72,13 @@ pub struct RecordedIncident {
     /// An error for an outage, and a remark for stray errors.
     pub level: Severity,
     /// The requests that it affects.
-    pub symptom: Symptom,
+    pub symptom: TrafficSymptom,
     /// The latencies before and during it, if its requests were slow.
     pub slowdown: Option<Slowdown>,
 }
 
 impl RecordedIncident {
-    const fn warning(start: u64, end: u64, symptom: Symptom) -> Self {
+    const fn warning(start: u64, end: u64, symptom: TrafficSymptom) -> Self {
         Self {
             start,
             end,
@@ -128,7 +128,7 @@ fn stray_errors(series: &Series<'_>, from: u64, episodes: &[RecordedIncident]) -
             .keys()
             .filter(|outcome| outcome.cause.is_failure())
         {
-            let symptom = Symptom::Outcome(*outcome);
+            let symptom = TrafficSymptom::Outcome(*outcome);
             match strays.iter_mut().skip(closed).find(|stray| stray.symptom == symptom) {
                 Some(stray) => stray.end = interval.end(),
                 None => strays.push(RecordedIncident {
@@ -141,7 +141,7 @@ fn stray_errors(series: &Series<'_>, from: u64, episodes: &[RecordedIncident]) -
     strays
 }
 
-impl Judge {
+impl TrafficJudge {
     /// The incidents of `whole` that end after the second `from`. `timed` are the series whose latency is judged; the
     /// first that shows a slowdown has it.
     pub fn incidents(&self, whole: &Series<'_>, timed: &[Series<'_>], from: u64) -> Vec<RecordedIncident> {
@@ -172,14 +172,16 @@ impl Judge {
     }
 
     fn failure_incident(&self, series: &Series<'_>, last: &Interval) -> Option<RecordedIncident> {
-        if Symptom::Failures.count(&last.counts) == 0 {
+        if TrafficSymptom::Failures.count(&last.counts) == 0 {
             return None;
         }
         let episode = last_episode(self, series)?;
         let counts = series.between(episode.onset, episode.end);
         // The first few failures of an outage may be in the interval before.
         let before = series.intervals.iter().find(|interval| {
-            interval.end() == episode.onset && Symptom::Failures.count(&interval.counts) > 0 && interval.seconds < 60
+            interval.end() == episode.onset
+                && TrafficSymptom::Failures.count(&interval.counts) > 0
+                && interval.seconds < 60
         });
         // The first and the last interval of an outage have successes too.
         let was_outage = !episode.is_partial && episode.failed > counts.succeeded.estimated;
@@ -188,7 +190,7 @@ impl Judge {
             ..RecordedIncident::warning(
                 before.map_or(episode.onset, |interval| interval.start),
                 episode.end,
-                Symptom::Failures,
+                TrafficSymptom::Failures,
             )
         })
     }
@@ -201,7 +203,7 @@ impl Judge {
         Some(RecordedIncident::warning(
             rise.onset,
             rise.end,
-            Symptom::Outcome(outcome),
+            TrafficSymptom::Outcome(outcome),
         ))
     }
 
@@ -209,13 +211,13 @@ impl Judge {
         let slowdown = self.slowdown(series)?;
         // Requests that time out are slow too.
         let counts = series.between(slowdown.rise.onset, slowdown.rise.end);
-        if Symptom::Failures.count(&counts) >= Symptom::slow(slowdown.latency.after).count(&counts) {
+        if TrafficSymptom::Failures.count(&counts) >= TrafficSymptom::slow(slowdown.latency.after).count(&counts) {
             return None;
         }
         let incident = RecordedIncident::warning(
             slowdown.rise.onset,
             slowdown.rise.end,
-            Symptom::slow(slowdown.latency.after),
+            TrafficSymptom::slow(slowdown.latency.after),
         );
         Some(RecordedIncident {
             slowdown: Some(slowdown),

@@ -14,7 +14,7 @@ const TRIAL_SECONDS: u64 = 10 * 60;
 /// Judges the traffic of one rule or listener. The budget is that of the installation: with more Routes, chance has more
 /// tries, so each alarm needs more evidence. All times are in seconds since 1970.
 #[derive(Clone, Debug, Default)]
-pub struct Judge {
+pub struct TrafficJudge {
     /// How many Routes share the budget.
     pub routes: usize,
     /// When the objects of the Route were edited, without the edits that concerned many Routes.
@@ -29,7 +29,7 @@ pub struct Judge {
     pub ignores_extra_requests: bool,
 }
 
-impl Judge {
+impl TrafficJudge {
     /// The judge of a deploy gate for this many `observed` Routes, among the `installed` ones.
     pub fn of_gate(observed: usize, installed: usize) -> Self {
         Self {

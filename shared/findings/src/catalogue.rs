@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use crate::columns::{FindingTraits, Persistence, ProblemBasis, RequestEffect, RuleSource, UserIntent};
+use crate::columns::{FindingTraits, ProblemBasis, ProblemPersistence, RequestEffect, RuleSource, UserIntent};
 use crate::fix::Fix;
 use crate::report::{Fact, Finding, ReportedObject, Severity};
 
@@ -116,7 +116,7 @@ pub fn has_code(finding: &Finding, types: &[FindingType]) -> bool {
 
 /// Whether the finding with this code may be transient: startup, warming and certificate issuance take time.
 pub fn is_transient(code: &str) -> bool {
-    FindingTraits::of_code(code).persistence == Persistence::Transient
+    FindingTraits::of_code(code).persistence == ProblemPersistence::Transient
 }
 
 /// Declares the catalogue: a constant for each entry, the list of them all, and their [`FindingTraits`].
@@ -140,7 +140,7 @@ macro_rules! catalogue {
             match number {
                 $($number => FindingTraits {
                     rule_source: RuleSource::$rule_source,
-                    persistence: Persistence::$persistence,
+                    persistence: ProblemPersistence::$persistence,
                     intent: UserIntent::$intent,
                     bases: &[$(ProblemBasis::$basis),*],
                     effects: &[$(RequestEffect::$effect),*],

@@ -8,7 +8,7 @@ pub struct FindingTraits {
     /// Whose rules they follow from.
     pub rule_source: RuleSource,
     /// Whether they can end without a change.
-    pub persistence: Persistence,
+    pub persistence: ProblemPersistence,
     /// Whether a user may want them.
     pub intent: UserIntent,
     pub(crate) bases: &'static [ProblemBasis],
@@ -28,7 +28,7 @@ pub enum RuleSource {
 
 /// Whether a problem can end without a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Persistence {
+pub enum ProblemPersistence {
     /// `wait` fails at once.
     Lasting,
     /// `wait` continues: start-up, warming and the issuance of certificates take time.
@@ -88,7 +88,7 @@ impl FindingTraits {
     /// Those of a newer agent's code.
     pub(crate) const OF_UNKNOWN_CODE: Self = Self {
         rule_source: RuleSource::Envoy,
-        persistence: Persistence::Lasting,
+        persistence: ProblemPersistence::Lasting,
         intent: UserIntent::Mistake,
         bases: &[],
         effects: &[],

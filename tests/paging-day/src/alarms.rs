@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gateway_agent_diagnosis::paging::{Round, TrafficAlarms};
+use gateway_agent_diagnosis::paging::{JudgedRound, TrafficAlarms};
 use gateway_agent_support::metrics::Metrics;
 use gateway_findings::catalogue::ROUTES_FAIL;
 use gateway_reports::filter::Filter;
@@ -37,7 +37,7 @@ impl OnCall {
     pub(crate) fn check(&mut self, now: u64, agent: &SimulatedAgent, backends: &mut Backends, score: &mut Score) {
         let rows = agent.query(now, None, |context, _history| {
             self.alarms
-                .update(&Round::of(context), context.outcome, agent.instant(now));
+                .update(&JudgedRound::of(context), context.outcome, agent.instant(now));
             status(context, &Filter::default()).items
         });
         score.false_queries.add(has_false_warning(&rows, now, backends));

@@ -22,13 +22,13 @@ const MAX_PAUSE: Duration = Duration::from_mins(5);
 
 /// The file and its source. Clones write one after the other.
 #[derive(Clone, Debug)]
-pub struct Checkpoint {
+pub struct HistoryCheckpoint {
     keeper: HistoryKeeper,
     folder: PathBuf,
     writing: Arc<Mutex<()>>,
 }
 
-impl Checkpoint {
+impl HistoryCheckpoint {
     /// Gives `keeper` the history that an earlier agent left in `state_dir`.
     pub fn restore(keeper: HistoryKeeper, state_dir: &Path) -> Self {
         let folder = state_dir.join(FOLDER);

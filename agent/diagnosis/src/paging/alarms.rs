@@ -7,7 +7,7 @@ use gateway_pipeline::PipelineOutput;
 use tokio::sync::watch;
 
 use super::gauges::{self, GaugeValues};
-use super::problems::Round;
+use super::problems::JudgedRound;
 use super::state::PagingState;
 
 /// What the leader reports about the traffic of all Routes.
@@ -26,7 +26,7 @@ impl TrafficAlarms {
     }
 
     /// Takes in a `round` on the Routes of `outcome`.
-    pub fn update(&mut self, round: &Round, outcome: &PipelineOutput, now: Instant) {
+    pub fn update(&mut self, round: &JudgedRound, outcome: &PipelineOutput, now: Instant) {
         self.state
             .update(round, |route| outcome.translation.routes.contains_key(route), now);
         self.gauges.send_replace(GaugeValues::of(&self.state));

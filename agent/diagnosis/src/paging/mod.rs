@@ -28,8 +28,8 @@ use tokio::sync::watch;
 use tracing::{error, info, warn};
 
 pub use self::alarms::TrafficAlarms;
+pub use self::problems::JudgedRound;
 use self::problems::Problem;
-pub use self::problems::Round;
 use self::state::Announcement;
 use crate::events::{Publisher, RouteEvent};
 use crate::evidence::EvidenceSources;
@@ -116,9 +116,9 @@ impl Pager {
     }
 
     /// Runs [`judge`] on a thread for blocking work. Returns for how long it was busy, too.
-    async fn round(&self, outcome: &Arc<PipelineOutput>) -> (Round, Duration) {
+    async fn round(&self, outcome: &Arc<PipelineOutput>) -> (JudgedRound, Duration) {
         if outcome.translation.routes.is_empty() {
-            return (Round::default(), Duration::ZERO);
+            return (JudgedRound::default(), Duration::ZERO);
         }
         let evidence = self.evidence.clone();
         let outcome = Arc::clone(outcome);
@@ -126,7 +126,7 @@ impl Pager {
         let judging = tokio::task::spawn_blocking(move || runtime.block_on(timed(judge(&evidence, &outcome))));
         judging.await.unwrap_or_else(|error| {
             error!(%error, "can't judge the traffic of Routes; their metrics keep their values");
-            let round = Round {
+            let round = JudgedRound {
                 problems: BTreeMap::new(),
                 has_gaps: true,
                 unknown: BTreeSet::new(),
@@ -163,7 +163,7 @@ fn silence_to_skip_round(elapsed: Duration) -> Option<Duration> {
 }
 
 /// Gathers the traffic of all fleets from all replicas, and finds its problems.
-async fn judge(evidence: &EvidenceSources, outcome: &PipelineOutput) -> Round {
+async fn judge(evidence: &EvidenceSources, outcome: &PipelineOutput) -> JudgedRound {
     let scope = RequestScope {
         fleets: outcome.translation.fleets.keys().cloned().collect(),
         routes: None,
@@ -174,7 +174,7 @@ async fn judge(evidence: &EvidenceSources, outcome: &PipelineOutput) -> Round {
     let visible = VisibleObjects::Only(BTreeSet::new());
     let sources = Sources::default();
     let context = ExplainContext::new(outcome, &sources, Some(&live)).with_visibility(visible);
-    Round::of(&context)
+    JudgedRound::of(&context)
 }
 
 /// The output of `future`, and the time that it took without its waits.

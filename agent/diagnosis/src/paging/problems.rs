@@ -28,7 +28,7 @@ pub(super) struct Problem {
 
 /// The result of one round.
 #[derive(Debug, Default)]
-pub struct Round {
+pub struct JudgedRound {
     pub(super) problems: BTreeMap<RouteId, Problem>,
     /// Whether some traffic is missing, so that a Route without a problem may still have one.
     pub(super) has_gaps: bool,
@@ -38,7 +38,7 @@ pub struct Round {
     pub(super) short_history: Option<u64>,
 }
 
-impl Round {
+impl JudgedRound {
     /// Judges the traffic that `context` has.
     pub fn of(context: &ExplainContext<'_>) -> Self {
         let history = context.live.and_then(|live| live.history.as_ref());

@@ -7,7 +7,7 @@ use gateway_findings::report::Severity;
 use gateway_translate::engine::assembly::RouteId;
 
 use super::causes::CauseGroups;
-use super::problems::{Problem, Round};
+use super::problems::{JudgedRound, Problem};
 
 /// How long a Route must be better before that counts. A problem that comes and goes is therefore one problem.
 const RECOVERY: Duration = Duration::from_mins(1);
@@ -95,7 +95,7 @@ impl RouteState {
 
 impl PagingState {
     /// Takes in a round. Routes for which `exists` is false are forgotten.
-    pub(super) fn update(&mut self, round: &Round, exists: impl Fn(&RouteId) -> bool, now: Instant) {
+    pub(super) fn update(&mut self, round: &JudgedRound, exists: impl Fn(&RouteId) -> bool, now: Instant) {
         for route in round.problems.keys() {
             self.routes.entry(route.clone()).or_default();
         }
@@ -170,8 +170,8 @@ pub(super) mod tests {
     const WARNING: Option<Severity> = Some(Severity::Warning);
 
     /// A round in which `count` Routes have a problem of this `severity`.
-    pub(in crate::paging) fn round(count: usize, severity: Option<Severity>) -> Round {
-        let mut round = Round::default();
+    pub(in crate::paging) fn round(count: usize, severity: Option<Severity>) -> JudgedRound {
+        let mut round = JudgedRound::default();
         let Some(severity) = severity else { return round };
         for index in 0..count {
             let route = RouteId {
@@ -192,12 +192,15 @@ pub(super) mod tests {
     }
 
     /// The second and the severity of each announcement, for `rounds` that are 10 s apart.
-    fn announced(rounds: impl IntoIterator<Item = Round>) -> Vec<(u64, Option<Severity>)> {
+    fn announced(rounds: impl IntoIterator<Item = JudgedRound>) -> Vec<(u64, Option<Severity>)> {
         announced_despite(&[], rounds)
     }
 
     /// Like [`announced`], but the writes at the seconds `failures` fail, and are left out.
-    fn announced_despite(failures: &[u64], rounds: impl IntoIterator<Item = Round>) -> Vec<(u64, Option<Severity>)> {
+    fn announced_despite(
+        failures: &[u64],
+        rounds: impl IntoIterator<Item = JudgedRound>,
+    ) -> Vec<(u64, Option<Severity>)> {
         let start = Instant::now();
         let mut state = PagingState::default();
         let mut announced = Vec::new();
@@ -216,7 +219,7 @@ pub(super) mod tests {
     }
 
     /// The rounds of one Route: each severity, as often as the number beside it.
-    fn phases(phases: &[(usize, Option<Severity>)]) -> Vec<Round> {
+    fn phases(phases: &[(usize, Option<Severity>)]) -> Vec<JudgedRound> {
         let mut rounds = Vec::new();
         for (length, severity) in phases {
             rounds.extend((0..*length).map(|_| round(1, *severity)));

@@ -11,7 +11,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Instant, SystemTime};
 
 use gateway_agent_controller::translation::LatestTranslation;
@@ -27,6 +27,7 @@ use self::transfer::{MAX_BYTES, PartReader, TransferLine, write_end};
 use crate::changes::clock::milliseconds;
 use crate::changes::proxies::ProxyRecord;
 use crate::changes::{ChangeLog, reported_object};
+use crate::locking::lock;
 use crate::request_log::replica_history::{ReplicaHistory, clock_offset};
 use crate::request_log::roster::{Departures, ReplicaRun};
 use crate::request_log::store::RequestLog;
@@ -96,10 +97,6 @@ impl Inheritance {
         self.parts.retain(|part| part.summary.ended >= Some(hour_before(now)));
         self.arriving.retain(|_, (last, _)| *last + SENDER_TIMEOUT > now);
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 const fn hour_before(now: u64) -> u64 {

@@ -1,7 +1,7 @@
 //! The traffic of all fleets. Each fleet has its own lock, so that a busy one doesn't hold up the others.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
 use gateway_api::kinds::ObjectKind;
@@ -17,6 +17,7 @@ use super::replica_history::ReplicaHistory;
 use super::route_traffic::CurrentTranslation;
 use crate::changes::{ChangeLog, reported_object};
 use crate::journal::{Journal, milliseconds};
+use crate::locking::lock;
 use gateway_agent_controller::translation::{LatestTranslation, PublishedTranslation};
 use gateway_agent_xds::node::NodeIdentity;
 
@@ -52,10 +53,6 @@ type SharedTraffic = Arc<Mutex<FleetTraffic>>;
 struct Fleets {
     by_ir_key: HashMap<Arc<str>, SharedTraffic>,
     swept: Moment,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Calls `read` for each listener of a fleet, and for each of its Routes in `scope`. It locks the fleet for a few at a

@@ -9,7 +9,7 @@ use super::series::ExpectedCounts;
 use super::shares::{Share, describe_percent};
 use crate::cause::{Cause, CauseEffect};
 use crate::history::{OutcomeKey, TrafficCounts};
-use crate::judge::Judge;
+use crate::judge::TrafficJudge;
 
 /// The fewest logged requests in each period that can show that nothing got worse.
 pub const MIN_REQUESTS: u64 = 20;
@@ -70,7 +70,7 @@ impl fmt::Display for Regression {
     }
 }
 
-impl Judge {
+impl TrafficJudge {
     /// Compares the shares and the latency of `after` with those of `before`. A lower rate is no regression.
     pub fn compare(&self, before: &Period, after: &Period) -> Comparison {
         let earlier_seconds = before.seconds;
@@ -220,7 +220,7 @@ mod tests {
             };
             Period { seconds: 100, counts }
         };
-        let judge = Judge::of_gate(1, 300);
+        let judge = TrafficJudge::of_gate(1, 300);
         assert_eq!(judge.compare(&with(200, 3), &with(200, 150)), Comparison::NoWorse);
         assert!(matches!(
             judge.compare(&with(200, 3), &with(100, 100)),

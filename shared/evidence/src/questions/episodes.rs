@@ -6,7 +6,7 @@ use super::shares::{
 };
 use crate::cause::CauseEffect;
 use crate::history::TrafficCounts;
-use crate::judge::Judge;
+use crate::judge::TrafficJudge;
 use crate::requests::{MIN_STREAK, RuleRequests};
 
 /// Fewer failures than this are stray errors.
@@ -111,7 +111,7 @@ pub(super) fn are_notable(share: Share, before: Share, tries: f64) -> bool {
 }
 
 /// The index from which on the failures of `slices` are notable; the likeliest of several.
-fn find_onset(judge: &Judge, slices: &[Slice], mut before: Share) -> Option<usize> {
+fn find_onset(judge: &TrafficJudge, slices: &[Slice], mut before: Share) -> Option<usize> {
     let mut after = sum(slices);
     let mut best: Option<(f64, usize)> = None;
     for (index, slice) in slices.iter().enumerate() {
@@ -184,7 +184,7 @@ fn episode_of(during: &[Slice], later: &[Slice]) -> Option<Episode> {
 }
 
 /// The latest episode of `series`.
-pub(crate) fn last_episode(judge: &Judge, series: &Series<'_>) -> Option<Episode> {
+pub(crate) fn last_episode(judge: &TrafficJudge, series: &Series<'_>) -> Option<Episode> {
     let slices = series.slices(failure_share);
     let (old, mut remaining) =
         slices.split_at(slices.partition_point(|slice| slice.end + LOOK_BACK_SECONDS < series.now));

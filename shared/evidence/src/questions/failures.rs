@@ -5,7 +5,7 @@ use super::series::{Series, sum};
 use super::shares::{LONG_RUN, NEARLY_ALL_PERCENT, Share, UNLIKELY, chance_of_run, is_at_least_percent};
 use crate::cause::Cause;
 use crate::history::SampledCount;
-use crate::judge::Judge;
+use crate::judge::TrafficJudge;
 use crate::requests::{MIN_STREAK, RuleRequests, TrafficHealth, WINDOW_SECONDS};
 
 /// For how long after the last failure a warning lasts if too few requests show that it is over, in seconds.
@@ -50,7 +50,7 @@ impl FailureVerdict {
     }
 }
 
-impl Judge {
+impl TrafficJudge {
     /// Judges the failures of a rule by its recent `requests`, and by its `past` if that is known.
     pub fn failures(&self, requests: &RuleRequests, past: Option<&RulePast<'_>>) -> FailureVerdict {
         let episode = match past {
@@ -219,7 +219,7 @@ fn last_edit(past: &RulePast<'_>, milliseconds: u64) -> Option<u64> {
 }
 
 /// The episode of the rule, or else of one of its parts, that isn't known to be over.
-fn ongoing_in_history(judge: &Judge, requests: &RuleRequests, past: &RulePast<'_>) -> Option<Episode> {
+fn ongoing_in_history(judge: &TrafficJudge, requests: &RuleRequests, past: &RulePast<'_>) -> Option<Episode> {
     let now = past.whole.now;
     let run = requests.successes_in_a_row.max(past.served_by_remaining);
     let quiet_seconds =
@@ -254,7 +254,7 @@ fn ongoing_in_history(judge: &Judge, requests: &RuleRequests, past: &RulePast<'_
 }
 
 /// The episode that the recent `requests` alone show, unless it is over.
-fn ongoing_in_window(judge: &Judge, requests: &RuleRequests) -> Option<Episode> {
+fn ongoing_in_window(judge: &TrafficJudge, requests: &RuleRequests) -> Option<Episode> {
     let exactly = |count: u64| SampledCount {
         estimated: count,
         logged: count,

@@ -5,10 +5,10 @@ use std::fmt;
 
 use super::series::{CLIENT_JOB_SECONDS, RISE_EVIDENCE, Rise, Series};
 use super::shares::{Share, describe_milliseconds, is_at_least_percent};
-use super::visits::Arrivals;
+use super::visits::ArrivalPattern;
 use crate::cause::{Cause, CauseEffect};
 use crate::history::{Interval, Latencies, SampledCount, TrafficCounts};
-use crate::judge::Judge;
+use crate::judge::TrafficJudge;
 use crate::requests::MIN_STREAK;
 
 /// The factor by which a percentile has to rise.
@@ -131,7 +131,7 @@ pub struct NearTimeout {
     pub onset: Option<u64>,
 }
 
-impl Judge {
+impl TrafficJudge {
     /// Whether any recent request of `series` took long enough to be a part of a slowdown.
     pub fn has_slow_requests(series: &Series<'_>) -> bool {
         thresholds(&series.recent().latencies).next().is_some()
@@ -169,7 +169,7 @@ impl Judge {
     /// Whether `rise` is as short as a hiccup or, if additional requests can explain it, as a batch job.
     fn may_be_passing(&self, series: &Series<'_>, rise: &Rise, latency: LatencyRise) -> bool {
         let seconds = rise.end.min(series.now).saturating_sub(rise.onset);
-        let usual = Arrivals::before(series.intervals, rise.onset, |counts| counts.total().estimated);
+        let usual = ArrivalPattern::before(series.intervals, rise.onset, |counts| counts.total().estimated);
         let has_more_requests =
             series.between(rise.onset, rise.end).total().estimated as f64 > 1.5 * usual.expected_in(seconds);
         let may_be_batch = has_more_requests || (latency.percentile != 50 && !self.follows_change(rise.onset));

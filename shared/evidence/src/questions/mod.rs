@@ -1,4 +1,4 @@
-//! The tests of the [`Judge`](crate::judge::Judge), for two questions about traffic: does the gateway or a backend fail
+//! The tests of the [`TrafficJudge`](crate::judge::TrafficJudge), for two questions about traffic: does the gateway or a backend fail
 //! requests, and is it worse than before? `gateway-reports` turns the answers into findings.
 
 mod comparison;

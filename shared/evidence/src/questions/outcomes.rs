@@ -4,10 +4,10 @@
 use super::failures::{APPLY_MILLISECONDS, LOG_DELAY_MILLISECONDS};
 use super::series::{CLIENT_JOB_SECONDS, Rise, Series};
 use super::shares::{LONG_RUN, NEARLY_ALL_PERCENT, NOTABLE_PERCENT, Share, is_at_least_percent};
-use super::visits::Arrivals;
+use super::visits::ArrivalPattern;
 use crate::cause::{Cause, CauseEffect};
 use crate::history::{OutcomeKey, TrafficCounts};
-use crate::judge::Judge;
+use crate::judge::TrafficJudge;
 use crate::requests::{MIN_STREAK, OutcomeGroup, RequestOutcome, RuleRequests};
 
 /// The fraction of the requests by which an outcome has to rise.
@@ -102,7 +102,7 @@ impl OutcomeGroup {
     }
 }
 
-impl Judge {
+impl TrafficJudge {
     /// Judges `group`, one of the outcomes of `requests` that is no failure. `pasts` are the series of the whole rule or
     /// listener, and then of the group's backend; none if there is no history.
     pub fn outcome(
@@ -213,7 +213,7 @@ fn evidence_of_displacement(key: OutcomeKey, series: &Series<'_>, onset: u64) ->
     };
     let first = series.intervals.iter().find(|interval| interval.end() > onset);
     let from = first.map_or(onset, |interval| interval.start.min(onset));
-    let usual = Arrivals::before(series.intervals, from, others);
+    let usual = ArrivalPattern::before(series.intervals, from, others);
     let seconds = series.now.saturating_sub(from);
     let since = series.between(from, u64::MAX);
     let missing = usual.expected_in(seconds) - others(&since) as f64;
@@ -392,7 +392,7 @@ mod tests {
         for details in ["response_timeout", "stream_idle_timeout"] {
             for (count, is_concern) in [(20, true), (4, false)] {
                 let (group, requests) = stalled(details, count);
-                let concern = Judge::default().outcome(&group, &requests, &[]);
+                let concern = TrafficJudge::default().outcome(&group, &requests, &[]);
                 assert_eq!(concern.is_some(), is_concern, "{count} of {details}");
             }
         }

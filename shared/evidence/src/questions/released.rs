@@ -7,49 +7,49 @@ use super::outcomes::OutcomeConcern;
 use super::series::Series;
 use super::volume::RateDrop;
 use crate::history::TrafficCounts;
-use crate::judge::Judge;
+use crate::judge::TrafficJudge;
 use crate::requests::{OutcomeGroup, RuleRequests};
 
-/// See [`Judge::compare`].
+/// See [`TrafficJudge::compare`].
 pub fn compare(before: &Period, after: &Period) -> Comparison {
-    Judge::default().compare(before, after)
+    TrafficJudge::default().compare(before, after)
 }
 
-/// See [`Judge::failures`].
+/// See [`TrafficJudge::failures`].
 pub fn judge_failures(requests: &RuleRequests, past: Option<&RulePast<'_>>) -> FailureVerdict {
-    Judge::default().failures(requests, past)
+    TrafficJudge::default().failures(requests, past)
 }
 
-/// See [`Judge::outcome`].
+/// See [`TrafficJudge::outcome`].
 pub fn judge_outcome(group: &OutcomeGroup, requests: &RuleRequests, pasts: &[Series<'_>]) -> Option<OutcomeConcern> {
-    Judge::default().outcome(group, requests, pasts)
+    TrafficJudge::default().outcome(group, requests, pasts)
 }
 
-/// See [`Judge::slowdown`].
+/// See [`TrafficJudge::slowdown`].
 pub fn slowdown(series: &Series<'_>) -> Option<Slowdown> {
-    Judge::default().slowdown(series)
+    TrafficJudge::default().slowdown(series)
 }
 
-/// See [`Judge::slower_than_siblings`].
+/// See [`TrafficJudge::slower_than_siblings`].
 pub fn slower_than_siblings(endpoint: &Series<'_>, siblings: &TrafficCounts) -> Option<LatencyRise> {
-    Judge::default().slower_than_siblings(endpoint, siblings)
+    TrafficJudge::default().slower_than_siblings(endpoint, siblings)
 }
 
-/// See [`Judge::near_timeout`].
+/// See [`TrafficJudge::near_timeout`].
 pub fn near_timeout(series: &Series<'_>, timeout: u64) -> Option<NearTimeout> {
-    Judge::default().near_timeout(series, timeout)
+    TrafficJudge::default().near_timeout(series, timeout)
 }
 
-/// See [`Judge::rate_drop`].
+/// See [`TrafficJudge::rate_drop`].
 pub fn rate_drop(series: &Series<'_>, last_request: u64) -> Option<RateDrop> {
     rate_drop_since(series, last_request, 0)
 }
 
 /// Like [`rate_drop`], for a series that may lack requests before `complete_since`, in milliseconds since 1970.
 pub fn rate_drop_since(series: &Series<'_>, last_request: u64, complete_since: u64) -> Option<RateDrop> {
-    let judge = Judge {
+    let judge = TrafficJudge {
         complete_since: complete_since / 1000,
-        ..Judge::default()
+        ..TrafficJudge::default()
     };
     judge.rate_drop(series, last_request)
 }

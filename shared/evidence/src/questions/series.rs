@@ -1,9 +1,9 @@
 //! The intervals of a rule, backend, endpoint or listener, and the search for the time when a share of them rose.
 
 use super::shares::Share;
-use super::visits::Arrivals;
+use super::visits::ArrivalPattern;
 use crate::history::{Interval, TrafficCounts};
-use crate::judge::Judge;
+use crate::judge::TrafficJudge;
 use crate::requests::WINDOW_SECONDS;
 
 /// The least time that a rise is compared with, in seconds.
@@ -137,7 +137,7 @@ impl<'i> Series<'i> {
     /// as the onset, so a long fault is still compared with the time before it.
     pub(super) fn find_rise(
         &self,
-        judge: &Judge,
+        judge: &TrafficJudge,
         min_gain: f64,
         divide: impl Fn(&TrafficCounts) -> Share,
     ) -> Option<Rise> {
@@ -164,7 +164,7 @@ impl<'i> Series<'i> {
         candidates.into_iter().find_map(|(evidence, index)| {
             let (earlier, later) = slices.split_at_checked(index)?;
             let onset = later.first()?.start;
-            let arrivals = Arrivals::before(self.intervals, onset, |counts| counts.total().estimated);
+            let arrivals = ArrivalPattern::before(self.intervals, onset, |counts| counts.total().estimated);
             if evidence / arrivals.visit_size() < RISE_EVIDENCE + judge.tries(onset).ln() {
                 return None;
             }

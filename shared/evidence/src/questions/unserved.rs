@@ -6,7 +6,7 @@ use super::series::{CLIENT_JOB_SECONDS, Series};
 use super::shares::{NEARLY_ALL_PERCENT, UNLIKELY, chance_of_run, is_at_least_percent};
 use crate::cause::CauseEffect;
 use crate::history::{Interval, OutcomeKey};
-use crate::judge::Judge;
+use crate::judge::TrafficJudge;
 
 /// The fewest minutes with such a visit if they follow an edit.
 const MINUTES_AFTER_EDIT: u64 = 3;
@@ -19,7 +19,7 @@ fn minutes<'i>(intervals: impl IntoIterator<Item = &'i Interval>) -> u64 {
     starts.len() as u64
 }
 
-impl Judge {
+impl TrafficJudge {
     /// The outcome that has replaced the successes of `series` for minutes, and the second at which that began.
     pub fn unserved_visits(&self, series: &Series<'_>) -> Option<(OutcomeKey, u64)> {
         let has_success = |interval: &Interval| interval.counts.succeeded.estimated > 0;

@@ -14,7 +14,7 @@ const MIN_GROUPS: f64 = 15.0;
 
 /// How some requests arrived over a period.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Arrivals {
+pub(super) struct ArrivalPattern {
     requests: f64,
     seconds: f64,
     /// The variance of their counts divided by the mean: 1 for independent requests, and about the size of a visit or
@@ -22,7 +22,7 @@ pub(super) struct Arrivals {
     dispersion: f64,
 }
 
-impl Arrivals {
+impl ArrivalPattern {
     /// Those that `count` finds in the `intervals` before the second `until`. The first interval is left out, since
     /// the traffic began within it.
     pub(super) fn before(intervals: &[Interval], until: u64, count: impl Fn(&TrafficCounts) -> u64) -> Self {

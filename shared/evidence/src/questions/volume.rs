@@ -1,9 +1,9 @@
 //! Has steady traffic stopped, or nearly so?
 
 use super::series::Series;
-use super::visits::Arrivals;
+use super::visits::ArrivalPattern;
 use crate::history::{Interval, SampledCount};
-use crate::judge::Judge;
+use crate::judge::TrafficJudge;
 
 /// For how long traffic must have been steady, in seconds. A person or a test sends a short burst, and then asks.
 const STEADY_SECONDS: u64 = 45;
@@ -17,8 +17,8 @@ const MIN_FACTOR: f64 = 6.0;
 const DROP_EVIDENCE: f64 = 11.0;
 /// For how many minutes in a row traffic must have been dense for its end to be an incident.
 const DENSE_MINUTES: u64 = 15;
-/// The fewest requests in each of those minutes.
-const DENSE_REQUESTS: u64 = 20;
+/// The fewest requests in each of those minutes. Half as many can be a few visits, which pause for a minute by chance.
+const DENSE_REQUESTS: u64 = 60;
 /// For how many seconds such traffic must have been low.
 const STOPPED_SECONDS: u64 = 60;
 
@@ -33,7 +33,7 @@ pub struct RateDrop {
     pub after: f64,
 }
 
-impl Judge {
+impl TrafficJudge {
     /// The drop of the rate of `series` after a long and dense past. Visits and batch jobs have none.
     pub fn stopped_traffic(&self, series: &Series<'_>, last_request: u64) -> Option<RateDrop> {
         let drop = self.rate_drop(series, last_request)?;
@@ -88,7 +88,7 @@ impl Judge {
                 continue;
             }
 
-            let usual = Arrivals::before(series.intervals, split, |counts| counts.total().estimated);
+            let usual = ArrivalPattern::before(series.intervals, split, |counts| counts.total().estimated);
             let evidence = usual.evidence_of_drop(later_requests, low_seconds);
             let (earlier, later) = series.intervals.split_at(index + 1);
             if evidence >= DROP_EVIDENCE + self.tries(low_from).ln()

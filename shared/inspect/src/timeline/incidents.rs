@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::history::{EndpointSeries, Interval, TrafficCounts, TrafficHistory, add_intervals};
-use gateway_evidence::incidents::Symptom;
+use gateway_evidence::incidents::TrafficSymptom;
 use gateway_evidence::questions::describe_milliseconds;
 use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::list;
@@ -157,9 +157,9 @@ fn period_of(incident: &TrafficIncident) -> (u64, u64) {
 
 fn kind_of(incident: &TrafficIncident) -> IncidentKind {
     match incident.symptom {
-        Some(Symptom::Outcome(outcome)) if !is_error(outcome) => IncidentKind::Unserved,
-        Some(Symptom::Failures | Symptom::Outcome(_)) => IncidentKind::Failed,
-        Some(Symptom::Slow(_)) => IncidentKind::Slow,
+        Some(TrafficSymptom::Outcome(outcome)) if !is_error(outcome) => IncidentKind::Unserved,
+        Some(TrafficSymptom::Failures | TrafficSymptom::Outcome(_)) => IncidentKind::Failed,
+        Some(TrafficSymptom::Slow(_)) => IncidentKind::Slow,
         None => IncidentKind::Other,
     }
 }
@@ -173,7 +173,7 @@ impl CountedIncident {
         let (start, end) = period_of(&self.incident);
         let (other_start, other_end) = period_of(&other.incident);
         let has_same_symptom = match (self.incident.symptom, other.incident.symptom) {
-            (Some(Symptom::Slow(_)), Some(Symptom::Slow(_))) => true,
+            (Some(TrafficSymptom::Slow(_)), Some(TrafficSymptom::Slow(_))) => true,
             (symptom, other_symptom) => symptom == other_symptom,
         };
         own.problem.code == theirs.problem.code
@@ -258,15 +258,15 @@ impl CountedIncident {
     }
 
     /// `26 of 60 requests got 500 (from the backend)`.
-    fn describe_requests(&self, symptom: Symptom) -> String {
+    fn describe_requests(&self, symptom: TrafficSymptom) -> String {
         let counts = &self.counts;
         let what = match symptom {
-            Symptom::Failures => describe_failures(counts),
-            Symptom::Outcome(_) => {
+            TrafficSymptom::Failures => describe_failures(counts),
+            TrafficSymptom::Outcome(_) => {
                 let words = outcomes(counts, |outcome| symptom.includes(outcome)).into_iter();
                 list(words.map(|words| words.outcome), "or")
             }
-            Symptom::Slow(milliseconds) => describe_slowness(counts, milliseconds),
+            TrafficSymptom::Slow(milliseconds) => describe_slowness(counts, milliseconds),
         };
         let mut all = count_of(self.unit, counts.total().estimated);
         if self.owners.len() > 1 {
@@ -282,7 +282,7 @@ impl CountedIncident {
 }
 
 /// `, all at Service shop/cart`, if the rule had several backends or endpoints and only one of them was affected.
-fn place(endpoint_series: &[EndpointSeries], symptom: Symptom, period: (u64, u64)) -> String {
+fn place(endpoint_series: &[EndpointSeries], symptom: TrafficSymptom, period: (u64, u64)) -> String {
     let mut backends = BTreeSet::new();
     let mut affected_backends = BTreeSet::new();
     let mut endpoints = BTreeSet::new();

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::cause::{Cause, CauseEffect};
 use gateway_evidence::history::{HistoryEvent, Interval, Latencies, TrafficCounts, TrafficHistory, add_intervals};
-use gateway_evidence::incidents::Symptom;
-use gateway_evidence::judge::Judge;
+use gateway_evidence::incidents::TrafficSymptom;
+use gateway_evidence::judge::TrafficJudge;
 use gateway_evidence::questions::{Comparison, MIN_REQUESTS, Period, describe_rate};
 use gateway_findings::catalogue::{
     ALL_DENIED, FEWER_SUCCEED, NO_SUCCESS, REQUESTS_HANG, REQUESTS_QUEUE, SLOWER, TRAFFIC_STOPPED,
@@ -112,7 +112,7 @@ fn describe_failures(counts: &TrafficCounts) -> String {
 fn fails(counts: &TrafficCounts, percent: u64) -> bool {
     let failures = counts.with_effect(CauseEffect::Failure);
     let is_frequent = failures.estimated.saturating_mul(100) >= counts.total().estimated.saturating_mul(percent);
-    is_frequent && Judge::default().fails_without_past(counts)
+    is_frequent && TrafficJudge::default().fails_without_past(counts)
 }
 
 /// `Service shop/canary had 3 requests, and the comparison needs 20`.
@@ -150,7 +150,7 @@ struct Observer<'o, 'c> {
     /// The Routes that the change may have given a backend.
     rerouted: BTreeSet<ReportedObject>,
     /// The observed Routes share its budget.
-    judge: Judge,
+    judge: TrafficJudge,
     judgement: Judgement,
     /// The Routes and Gateways that are worse.
     worse_owners: BTreeSet<ReportedObject>,
@@ -373,7 +373,7 @@ impl Observer<'_, '_> {
 
                 let is_new = match (found.symptom, onset) {
                     (_, None) => false,
-                    (Some(Symptom::Outcome(_)), Some(_)) => {
+                    (Some(TrafficSymptom::Outcome(_)), Some(_)) => {
                         !is_suppressed_on(self.context, &route, &FEWER_SUCCEED.code())
                     }
                     (_, Some(onset)) => onset >= change.after_from,
@@ -417,7 +417,7 @@ pub fn observe(
         now,
         is_complete: gaps.is_empty() && history.since <= query.began,
         rerouted: with_changed_backends(&events, change.before_until),
-        judge: Judge::of_gate(owners.len(), context.outcome.translation.routes.len()),
+        judge: TrafficJudge::of_gate(owners.len(), context.outcome.translation.routes.len()),
         judgement: Judgement::default(),
         worse_owners: BTreeSet::new(),
     };

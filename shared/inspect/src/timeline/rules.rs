@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::history::{EventDetail, HistoryEvent};
-use gateway_evidence::judge::Judge;
+use gateway_evidence::judge::TrafficJudge;
 use gateway_evidence::questions::Series;
 use gateway_findings::report::ReportedObject;
 use gateway_ir::destination::DestinationSetting;
@@ -26,7 +26,7 @@ pub(super) fn lost_rate(
     source: &TrafficSource<'_>,
     changed: u64,
     now: u64,
-    judge: &Judge,
+    judge: &TrafficJudge,
 ) -> Option<f64> {
     let last_request = source.history.last_request()?;
     let last_second = last_request / 1000;

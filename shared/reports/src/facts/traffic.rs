@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_evidence::incidents::Symptom;
+use gateway_evidence::incidents::TrafficSymptom;
 use gateway_findings::distribution::Distribution;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::{Finding, ReportedObject};
@@ -29,7 +29,7 @@ pub struct RuleProblem {
     /// Whether nearly all requests to the rule fail. The Route as a whole may still serve.
     pub stops_rule: bool,
     /// The requests of the history that it affects, if the history shows them.
-    pub symptom: Option<Symptom>,
+    pub symptom: Option<TrafficSymptom>,
     /// What is wrong, and how to fix it.
     pub problem: Problem,
 }

@@ -3,7 +3,7 @@
 mod recorded;
 
 use gateway_evidence::history::TrafficHistory;
-use gateway_evidence::incidents::Symptom;
+use gateway_evidence::incidents::TrafficSymptom;
 use gateway_evidence::requests::{RuleId, RuleRequests, WINDOW_SECONDS};
 use gateway_findings::catalogue::{ENDPOINT_FAILS, NOT_RECOVERED};
 use gateway_findings::report::Severity;
@@ -24,7 +24,7 @@ pub struct TrafficIncident {
     /// An error for an outage, and a remark for stray errors and for what is acknowledged.
     pub level: Severity,
     /// The requests that it affects, if the history shows them.
-    pub symptom: Option<Symptom>,
+    pub symptom: Option<TrafficSymptom>,
     /// Its cause and fixes; `None` at a listener, and if the rule no longer exists.
     pub cause: Option<RuleProblem>,
 }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::cause::Cause;
-use gateway_evidence::incidents::Symptom;
+use gateway_evidence::incidents::TrafficSymptom;
 use gateway_evidence::questions::is_fixed;
 use gateway_evidence::requests::{OutcomeGroup, RuleId, RuleRequests, TrafficHealth};
 use gateway_findings::catalogue::{self, FindingType};
@@ -84,7 +84,7 @@ pub(in crate::traffic) fn rule_problems(
         let problem =
             history::with_last_change(problem, context, group, || involved_objects(&subject, backend.as_ref()));
         RuleProblem {
-            symptom: Some(Symptom::of(group.key())),
+            symptom: Some(TrafficSymptom::of(group.key())),
             ..only_rule_problem(ir_key, problem, backend)
         }
     };

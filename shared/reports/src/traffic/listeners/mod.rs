@@ -11,7 +11,7 @@ use gateway_api::raw_object::RawKind::ClientTrafficPolicy;
 use gateway_evidence::cause::Cause;
 use gateway_evidence::health::{NEARLY_ALL_PERCENT, is_at_least_percent};
 use gateway_evidence::history::{EventDetail, HistoryEvent, Interval, add_intervals};
-use gateway_evidence::judge::Judge;
+use gateway_evidence::judge::TrafficJudge;
 use gateway_evidence::questions::{OutcomeConcern, OutcomeSymptom, Series, is_fixed};
 use gateway_evidence::requests::{ListenerId, MIN_STREAK, OutcomeGroup, RuleRequests};
 use gateway_findings::catalogue::{NO_ROUTE_MATCHES, NO_SUCCESS};
@@ -46,7 +46,7 @@ struct Arrivals {
     recent: RuleRequests,
     /// Their past; empty without a history.
     intervals: Vec<Interval>,
-    judge: Judge,
+    judge: TrafficJudge,
 }
 
 impl Arrivals {

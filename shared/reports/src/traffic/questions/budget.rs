@@ -2,7 +2,7 @@
 
 use gateway_api::kubernetes::metadata::Object as _;
 use gateway_evidence::history::{EventDetail, HistoryEvent, Interval, TrafficHistory};
-use gateway_evidence::judge::Judge;
+use gateway_evidence::judge::TrafficJudge;
 use gateway_evidence::requests::{RuleId, WINDOW_SECONDS};
 
 use crate::facts::ExplainContext;
@@ -14,14 +14,14 @@ pub(in crate::traffic) fn judge(
     id: &RuleId,
     events: &[&HistoryEvent],
     intervals: &[Interval],
-) -> Judge {
+) -> TrafficJudge {
     let mut edits = Vec::new();
     let mut rollouts = Vec::new();
     for event in events {
         if event
             .routes
             .as_ref()
-            .is_some_and(|routes| Judge::is_own_change(routes.len()))
+            .is_some_and(|routes| TrafficJudge::is_own_change(routes.len()))
         {
             match event.detail {
                 EventDetail::Endpoints { .. } => rollouts.push(event.at / 1000),
@@ -33,7 +33,7 @@ pub(in crate::traffic) fn judge(
     let was_under_way = intervals
         .first()
         .is_some_and(|first| first.start < complete_since + WINDOW_SECONDS);
-    Judge {
+    TrafficJudge {
         // Not the queried Routes: a verdict doesn't depend on the query.
         routes: context.outcome.translation.routes.len(),
         has_unseen_past: was_under_way && created(context, id).is_some_and(|created| created < complete_since),

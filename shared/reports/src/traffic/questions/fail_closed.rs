@@ -3,7 +3,7 @@
 
 use gateway_evidence::cause::Cause;
 use gateway_evidence::history::OutcomeKey;
-use gateway_evidence::incidents::Symptom;
+use gateway_evidence::incidents::TrafficSymptom;
 use gateway_findings::catalogue::ENVOY_ERROR;
 use gateway_findings::problem::Problem;
 
@@ -37,7 +37,7 @@ pub(super) fn requests(rule: &ServedRule<'_>, ir_key: &str, traffic: &RuleTraffi
     let mut count = 0;
     let mut onset = 0;
     for interval in traffic.whole().intervals.iter().rev() {
-        let in_interval = Symptom::Outcome(outcome).count(&interval.counts);
+        let in_interval = TrafficSymptom::Outcome(outcome).count(&interval.counts);
         if in_interval > 0 {
             count += in_interval;
             onset = interval.start;

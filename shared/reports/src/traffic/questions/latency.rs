@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use gateway_api::raw_object::RawKind::{BackendTrafficPolicy, EnvoyExtensionPolicy, SecurityPolicy};
 use gateway_evidence::history::{EndpointSeries, TimeSpent, TrafficCounts};
-use gateway_evidence::incidents::Symptom;
-use gateway_evidence::judge::Judge;
+use gateway_evidence::incidents::TrafficSymptom;
+use gateway_evidence::judge::TrafficJudge;
 use gateway_evidence::questions::{LatencyRise, Slowdown, describe_milliseconds, describe_percent};
 use gateway_findings::catalogue::{NEAR_TIMEOUT, SLOWER};
 use gateway_findings::problem::Problem;
@@ -40,14 +40,14 @@ pub(in crate::traffic) fn problems(
     let mut add = |problem: Problem, latency: Option<LatencyRise>, backend: Option<&RuleBackend<'_>>| {
         let object = backend.map(|backend| backend.object.clone());
         problems.push(RuleProblem {
-            symptom: latency.map(|latency| Symptom::slow(latency.after)),
+            symptom: latency.map(|latency| TrafficSymptom::slow(latency.after)),
             ..RuleProblem::new(ir_key, rule.index, problem, object)
         });
     };
     if let Some(problem) = near_timeout_problem(rule, traffic) {
         add(problem, None, None);
     }
-    if !Judge::has_slow_requests(&traffic.whole()) {
+    if !TrafficJudge::has_slow_requests(&traffic.whole()) {
         return problems;
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use gateway_api::raw_object::RawKind::SecurityPolicy;
 use gateway_evidence::cause::Cause;
 use gateway_evidence::health::{NEARLY_ALL_PERCENT, is_at_least_percent};
-use gateway_evidence::incidents::Symptom;
+use gateway_evidence::incidents::TrafficSymptom;
 use gateway_evidence::live::AdminFacts;
 use gateway_evidence::questions::{FailureVerdict, OutcomeConcern, is_fixed};
 use gateway_evidence::requests::{ClientSet, ListenerId, OutcomeGroup, RuleId, RuleRequests, TrafficHealth};
@@ -80,7 +80,7 @@ impl<'a> RuleOutcomes<'a> {
             problem.severity = Severity::Warning;
         }
         Some(RuleProblem {
-            symptom: Some(Symptom::Outcome(outcome)),
+            symptom: Some(TrafficSymptom::Outcome(outcome)),
             ..RuleProblem::new(self.ir_key, self.rule.index, problem, None)
         })
     }
@@ -94,12 +94,14 @@ impl<'a> RuleOutcomes<'a> {
             .into_iter()
             .find(|group| group.key() == key)
             .cloned();
-        let responses =
-            self.responses(recent.or_else(|| self.traffic.recorded_group(Symptom::Outcome(key), onset, u64::MAX))?);
+        let responses = self.responses(recent.or_else(|| {
+            self.traffic
+                .recorded_group(TrafficSymptom::Outcome(key), onset, u64::MAX)
+        })?);
         let Responses { group, rule, backend } = &responses;
 
         let mut problem = causes::problem_for_outcome(rule, backend.as_ref(), group, requests);
-        let count = Symptom::Outcome(key).count(&self.traffic.whole().between(onset, u64::MAX));
+        let count = TrafficSymptom::Outcome(key).count(&self.traffic.whole().between(onset, u64::MAX));
         problem.cause = format!(
             "{}; {count} requests got {} since the last success",
             problem.cause,
@@ -279,7 +281,7 @@ impl<'a> RuleOutcomes<'a> {
         };
         RuleProblem {
             status: Some(group.outcome.status),
-            symptom: Some(Symptom::of(group.key())),
+            symptom: Some(TrafficSymptom::of(group.key())),
             stops_rule,
             ..RuleProblem::new(self.ir_key, rule.index, problem, blamed)
         }

@@ -9,8 +9,8 @@ use gateway_evidence::history::{
     EndpointSeries, EventDetail, HistoryEvent, Interval, OutcomeKey, RuleHistory, TrafficCounts, TrafficHistory,
     add_intervals,
 };
-use gateway_evidence::incidents::{RecordedIncident, Symptom};
-use gateway_evidence::judge::Judge;
+use gateway_evidence::incidents::{RecordedIncident, TrafficSymptom};
+use gateway_evidence::judge::TrafficJudge;
 use gateway_evidence::questions::{FailureVerdict, OutcomeConcern, RulePast, Series, describe_percent};
 use gateway_evidence::requests::{OutcomeGroup, RuleId, RuleRequests};
 use gateway_findings::problem::Problem;
@@ -32,7 +32,7 @@ pub(in crate::traffic) struct RuleTraffic<'a> {
     events: Vec<&'a HistoryEvent>,
     /// The time of the query, in milliseconds since 1970; 0 without a history.
     now: u64,
-    pub(super) judge: Judge,
+    pub(super) judge: TrafficJudge,
     recorded: Option<&'a RuleHistory>,
     /// Its intervals; none without a history.
     whole: Vec<Interval>,
@@ -226,7 +226,7 @@ impl<'a> RuleTraffic<'a> {
             .rev()
             .take_while(|interval| answered(&interval.counts) == 0);
         let failed: u64 = unanswered
-            .map(|interval| Symptom::Failures.count(&interval.counts))
+            .map(|interval| TrafficSymptom::Failures.count(&interval.counts))
             .sum();
         if requests.last_success.is_some() || failed + requests.failures_since_success == 0 {
             return requests;
@@ -265,7 +265,7 @@ impl<'a> RuleTraffic<'a> {
     /// The endpoints that had requests with `symptom` between the seconds `from` and `until`.
     pub(in crate::traffic) fn affected_endpoints(
         &self,
-        symptom: Symptom,
+        symptom: TrafficSymptom,
         from: u64,
         until: u64,
     ) -> Vec<&EndpointSeries> {
@@ -280,12 +280,17 @@ impl<'a> RuleTraffic<'a> {
 
     /// The most frequent outcome with `symptom` between the seconds `from` and `until`. The history has only its cause
     /// and status, and the group counts no recent request.
-    pub(in crate::traffic) fn recorded_group(&self, symptom: Symptom, from: u64, until: u64) -> Option<OutcomeGroup> {
+    pub(in crate::traffic) fn recorded_group(
+        &self,
+        symptom: TrafficSymptom,
+        from: u64,
+        until: u64,
+    ) -> Option<OutcomeGroup> {
         let counts = self.whole().between(from, until);
         let affected = counts.others.iter().filter(|(key, _)| symptom.includes(**key));
         let (key, _) = affected.max_by_key(|(_, count)| count.estimated)?;
         let mut endpoints = Vec::new();
-        for series in self.affected_endpoints(Symptom::Outcome(*key), from, until) {
+        for series in self.affected_endpoints(TrafficSymptom::Outcome(*key), from, until) {
             if !series.endpoint.is_empty() {
                 endpoints.push(series.endpoint.clone());
             }
@@ -413,7 +418,7 @@ impl<'a> RuleTraffic<'a> {
                 .first()
                 .copied()
                 .unwrap_or_default(),
-            ..self.recorded_group(Symptom::Failures, failures.onset?, u64::MAX)?
+            ..self.recorded_group(TrafficSymptom::Failures, failures.onset?, u64::MAX)?
         })
     }
 
