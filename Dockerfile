@@ -12,6 +12,8 @@ RUN apt-get update -qq \
  && apt-get install -y -qq --no-install-recommends make ca-certificates python3-venv \
  && rm -rf /var/lib/apt/lists/*
 COPY . .
+# The context has no .git. In a clone, pass --build-arg GATEWAY_COMMIT="$(git log -1 --format='%ct %H %D')".
+ARG GATEWAY_COMMIT
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target,sharing=locked \
     hack/static-agent.sh "$TARGETARCH" /gateway-agent \
  && .venv/bin/python hack/releasing/notices.py gateway-agent >/THIRD-PARTY-NOTICES

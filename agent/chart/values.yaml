@@ -9,7 +9,7 @@
 
 # image: ""                        # the full reference, used as written; by default, the image of the chart's version
 # imagePullPolicy: ""
-# imagePullSecrets: []             # names
+# imagePullSecrets: []             # names; the proxies get them too
 # replicas: 1
 # resources: {}
 # gatewayClass: ""                 # creates a GatewayClass with this name
@@ -35,6 +35,13 @@
 #   enabled: false
 #   labels: {}
 #   interval: ""
+# networkPolicy:                   # for namespaces that deny traffic by default
+#   enabled: false
+#   proxyNamespaces: []            # in GatewayNamespace mode; by default, watchNamespaces
+#   agentEgress: [{}]              # rules besides those for DNS and our own pods; {} allows everything
+#   proxyIngress: [{}]
+#   proxyEgress: [{}]
+#   rateLimitEgress: [{}]
 
 # ---- The keys of Envoy Gateway's chart.
 
@@ -51,7 +58,7 @@
 #   enabled: true
 #   gatewayAPI:
 #     enabled: true
-#     safeUpgradePolicy: {enabled: true}
+#     safeUpgradePolicy: {enabled: true}   # false by default on GKE and OpenShift, and without a cluster
 # nameOverride: ""
 # fullnameOverride: ""
 # namespaceOverride: ""
@@ -62,7 +69,7 @@
 #   replicas: 1
 #   annotations: {}
 #   priorityClassName: ""
-#   ports: [...]                   # grpc, ratelimit, wasm and metrics; api and webhook are added to any list
+#   ports: [...]                   # grpc, ratelimit, wasm and metrics; api, tunnel and webhook are added to any list
 #   envoyGateway:
 #     image: {repository: "", tag: ""}   # the tag applies only with a repository
 #     imagePullPolicy: ""
@@ -93,7 +100,7 @@
 #   minAvailable:
 #   maxUnavailable:
 #   unhealthyPodEvictionPolicy: ""
-# topologyInjector: {enabled: true, annotations: {}}
+# topologyInjector: {enabled: true, annotations: {}, port: 9443}   # or port 10250, the default on GKE
 # certgen:
 #   rbac: {labels: {}, annotations: {}}
 #   job:

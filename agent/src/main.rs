@@ -8,5 +8,6 @@ use std::process::ExitCode;
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
+    gateway_agent_support::program::version::set_build_version(gateway_build_version::build_version!());
     gateway_agent::runtime::main()
 }

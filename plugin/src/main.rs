@@ -10,6 +10,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 fn main() -> ExitCode {
     drop_empty_entries_of_no_proxy();
     kubectl_gateway::render::use_local_time_zone();
+    kubectl_gateway::installation::version::set_build_version(gateway_build_version::build_version!());
     kubectl_gateway::main().into()
 }
 

@@ -20,6 +20,7 @@ mod drift;
 mod environments;
 mod extension_server;
 mod fleet;
+mod hardened;
 mod health_check;
 mod helm;
 mod install;
@@ -30,7 +31,9 @@ mod monitoring;
 mod namespace_mode;
 mod network_policy;
 mod outage;
+mod preflight;
 mod rate_limit;
+mod reachability;
 mod replicas;
 mod rollout;
 mod security;
@@ -71,7 +74,15 @@ fn tests() -> Vec<Test> {
         cluster_test!("ip_families", environments::every_ip_family_of_the_node_is_served),
         cluster_test!(
             "kubeconfigs",
-            environments::plugin_works_with_http_proxy_exec_credentials_and_port_forward
+            environments::plugin_works_with_http_proxy_exec_credentials_and_agent_token
+        ),
+        cluster_test!(
+            "blocked_ports",
+            reachability::either_port_reaches_the_agent_and_check_fails_without_both
+        ),
+        cluster_test!(
+            "authenticating_proxy",
+            reachability::user_behind_an_authenticating_proxy_gets_answers_from_the_cluster
         ),
         cluster_test!(
             "own_objects",
@@ -108,6 +119,13 @@ fn tests() -> Vec<Test> {
         cluster_test!(
             "rollout",
             rollout::proxies_that_do_not_start_are_reported_with_their_cause
+        )
+        .long(),
+        cluster_test!("preflight", preflight::admission_rule_stops_install_and_names_the_value),
+        cluster_test!("webhook", preflight::webhook_gets_no_other_pod_of_the_agents_namespace),
+        cluster_test!(
+            "proxy_upgrade",
+            preflight::upgrade_announces_and_awaits_new_proxies_and_refuses_a_downgrade
         )
         .long(),
         cluster_test!("merge_gateways", fleet::merged_gateways_share_one_fleet),
@@ -279,5 +297,7 @@ fn main() -> anyhow::Result<ExitCode> {
         test_threads: Some(1),
         ..Arguments::from_args()
     };
-    Ok(libtest_mimic::run(&arguments, suite::trials(tests())?).exit_code())
+    let is_hardened = std::env::var("GATEWAY_TEST_HARDENED").is_ok_and(|value| !value.is_empty());
+    let selected = if is_hardened { hardened::tests() } else { tests() };
+    Ok(libtest_mimic::run(&arguments, suite::trials(selected)?).exit_code())
 }

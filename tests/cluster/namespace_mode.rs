@@ -20,6 +20,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
 use crate::cluster::{CONTROL_PLANE, Cluster};
+use crate::preflight::ensure_webhook_gets_only_proxies;
 
 /// The audience of the proxies' tokens.
 const AUDIENCE: &str = "envoy-gateway.envoy-gateway-system.svc.cluster.local";
@@ -33,6 +34,7 @@ pub(crate) async fn xds_accepts_only_the_proxys_own_token_in_gateway_namespace_m
         .change_settings(&["--namespace-mode", "GatewayNamespace"])
         .await?;
     cluster.deploy_serving_route(namespace).await?;
+    ensure_webhook_gets_only_proxies(&cluster, namespace).await?;
     let labels = "gateway.envoyproxy.io/owning-gateway-name=edge";
     let pods = cluster.kubectl.list(&["pods", "-n", namespace, "-l", labels]).await?;
     let proxy = pods.first().context("no proxy runs beside its Gateway")?;

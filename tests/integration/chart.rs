@@ -332,7 +332,8 @@ fn packaged_chart_without_a_cluster_renders_its_image_and_no_gateway_api_crd() {
         "name: policy\n",
     ];
     for (set, expected) in [
-        ("crds.enabled=true", [true, false, true]),
+        ("crds.enabled=true", [true, false, false]),
+        ("crds.gatewayAPI.safeUpgradePolicy.enabled=true", [true, false, true]),
         ("crds.gatewayAPI.safeUpgradePolicy.enabled=false", [true, false, false]),
         ("crds.gatewayAPI.enabled=false", [true, false, false]),
     ] {

@@ -207,3 +207,22 @@ a name within the release's:
 
 a long full name:
   fullnameOverride: a-name-that-is-longer-than-the-sixty-three-characters-that-are-allowed
+
+network policies:
+  networkPolicy: {enabled: true}
+  topologyInjector: {port: 10250}
+
+network policies in the watched namespaces:
+  namespaceMode: GatewayNamespace
+  watchNamespaces: [shop, infra]
+  networkPolicy: {enabled: true}
+
+network policies with own rules:
+  namespaceMode: GatewayNamespace
+  networkPolicy:
+    enabled: true
+    proxyNamespaces: [shop, gateways]
+    agentEgress: [{ports: [{port: 6443}]}]
+    proxyIngress: [{ports: [{port: 10443}]}]
+    proxyEgress: [{to: [{namespaceSelector: {}}]}]
+    rateLimitEgress: []

@@ -7,10 +7,8 @@
 
 {{- /* (list CONTEXT SETTINGS): the node selector, tolerations and affinity in SETTINGS, and the image pull secrets. */ -}}
 {{- define "agent.placement" -}}
-  {{- $values := (first .).values -}}
   {{- $secrets := list -}}
-  {{- range $values.imagePullSecrets }}{{ $secrets = append $secrets (dict "name" .) }}{{ end -}}
-  {{- $secrets = coalesce $secrets $values.global.imagePullSecrets $values.deployment.envoyGateway.imagePullSecrets $values.global.images.envoyGateway.pullSecrets -}}
+  {{- range (first .).pullSecrets }}{{ $secrets = append $secrets (dict "name" .) }}{{ end -}}
   {{- include "agent.fields" (set (pick (last .) "nodeSelector" "tolerations" "affinity") "imagePullSecrets" $secrets) -}}
 {{- end -}}
 
@@ -21,12 +19,14 @@
   {{- $replaced := dict -}}
   {{- range $extra }}{{ $_ := set $replaced .name true }}{{ end -}}
   {{- $env := list -}}
-  {{- range list
+  {{- $builtIn := list
     (dict "name" "ENVOY_GATEWAY_NAMESPACE" "valueFrom" (dict "fieldRef" (dict "apiVersion" "v1" "fieldPath" "metadata.namespace")))
     (dict "name" "KUBERNETES_CLUSTER_DOMAIN" "value" ($c.values.kubernetesClusterDomain | default "cluster.local"))
     (dict "name" "POD_NAME" "valueFrom" (dict "fieldRef" (dict "apiVersion" "v1" "fieldPath" "metadata.name")))
     (dict "name" "GATEWAY_AGENT_IMAGE" "value" $c.image)
   -}}
+  {{- with $c.pullSecrets }}{{ $builtIn = append $builtIn (dict "name" "GATEWAY_AGENT_IMAGE_PULL_SECRETS" "value" (join "," .)) }}{{ end -}}
+  {{- range $builtIn -}}
     {{- if not (hasKey $replaced .name) }}{{ $env = append $env . }}{{ end -}}
   {{- end -}}
   {{- $policy := coalesce $c.values.imagePullPolicy $c.values.global.images.envoyGateway.pullPolicy $c.values.deployment.envoyGateway.imagePullPolicy -}}
@@ -36,7 +36,7 @@
 {{- /* CONTEXT: the ports of the Service, as JSON. The plugin's API and the webhook are added unless they are listed. */ -}}
 {{- define "agent.ports" -}}
   {{- $ports := .values.deployment.ports | default list -}}
-  {{- $added := dict "api" 19010 -}}
+  {{- $added := dict "api" 19010 "tunnel" 10250 -}}
   {{- if .topologyInjector }}{{ $_ := set $added "webhook" 9443 }}{{ end -}}
   {{- range $ports }}{{ $_ := unset $added .name }}{{ end -}}
   {{- range $name, $port := $added }}{{ $ports = append $ports (dict "name" $name "port" $port "targetPort" $port) }}{{ end -}}

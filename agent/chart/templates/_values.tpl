@@ -119,6 +119,11 @@ Helpers that take a dictionary as their first argument change it in place.
     "helm.sh/chart" (printf "gateway-agent-%s" .Chart.Version | replace "+" "_")
   )) -}}
 
+  {{- $pullSecrets := list -}}
+  {{- range coalesce $values.global.imagePullSecrets $values.deployment.envoyGateway.imagePullSecrets $values.global.images.envoyGateway.pullSecrets -}}
+    {{- $pullSecrets = append $pullSecrets .name -}}
+  {{- end -}}
+
   {{- $watched := list -}}
   {{- if eq (toString (($kubernetes).watch).type) "Namespaces" }}{{ $watched = $kubernetes.watch.namespaces | default list }}{{ end -}}
   {{- toJson (dict
@@ -130,6 +135,7 @@ Helpers that take a dictionary as their first argument change it in place.
     "labels" $labels
     "selector" (set $identity "control-plane" "envoy-gateway")
     "image" (include "agent.image" (list $values .Chart))
+    "pullSecrets" ($values.imagePullSecrets | default $pullSecrets | compact)
     "watched" $watched
     "gatewayNamespaces" (eq (toString (($kubernetes).deploy).type) "GatewayNamespace")
     "topologyInjector" (not (($kubernetes).proxyTopologyInjector).disabled)

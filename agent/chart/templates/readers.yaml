@@ -8,7 +8,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {{- include "agent.rbacMetadata" (list $c "envoy-gateway-ask" $c.namespace false) | nindent 2 }}
 rules:
-  - {apiGroups: [""], resources: [services/proxy], resourceNames: ["envoy-gateway:api"], verbs: [get]}
+  - {apiGroups: [""], resources: [services/proxy], resourceNames: ["envoy-gateway:api", "envoy-gateway:tunnel"], verbs: [get]}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [envoy-gateway-ca], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

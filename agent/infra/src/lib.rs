@@ -6,3 +6,4 @@ pub mod kube;
 pub mod remote;
 pub mod shutdown_manager;
 pub mod topology_webhook;
+mod webhook_scope;

@@ -14,7 +14,9 @@ use gateway_agent_infra::kube::Reconciler;
 use gateway_agent_infra::remote::status::{RemoteStatus, with_results};
 use gateway_agent_provider::kube::{StatusCache, WatchSettings};
 use gateway_agent_support::cluster::watching::READ_TIMEOUT;
+use gateway_agent_support::http_headers::AGENT_USER_AGENT;
 use gateway_agent_support::metrics::Metrics;
+use gateway_agent_support::program::clock::Clock;
 use gateway_agent_support::program::tasks::Tasks;
 use gateway_agent_xds::ledger::Ledger;
 use gateway_api::config::Config;
@@ -23,6 +25,7 @@ use gateway_api::envoy_gateway::EnvoyGateway;
 use gateway_api::envoy_gateway::provider::LeaderElection;
 use gateway_api::status::live::LiveFleets;
 use gateway_infra as infra;
+use hyper::header::{HeaderValue, USER_AGENT};
 use kube::Client;
 use kube::client::{Body, ClientBuilder};
 use tokio::sync::watch;
@@ -35,6 +38,7 @@ use crate::cluster::metrics::ClientMetrics;
 
 mod consistent_reads;
 mod metrics;
+mod throttling;
 
 /// The Lease replicas share, as Envoy Gateway names it: an agent and an Envoy Gateway never lead at the same time.
 const LEASE: &str = "5b9825d2.gateway.envoyproxy.io";
@@ -59,6 +63,8 @@ pub struct ClusterSettings {
     pub ipv6_cluster: bool,
     /// The image our own container runs, which shutdown managers run too.
     pub image: String,
+    /// The names of that image's pull Secrets.
+    pub pull_secrets: Vec<String>,
     /// The name of our pod.
     pub pod: String,
 }
@@ -94,15 +100,15 @@ pub struct ClusterInputs {
 }
 
 impl ClusterSettings {
-    /// A client for the API server, from the in-cluster configuration or the kubeconfig.
+    /// A client for a Job, from the in-cluster configuration or the kubeconfig. It repeats a throttled request.
     ///
     /// # Errors
     /// When there is neither.
     pub async fn client() -> anyhow::Result<Client> {
-        Self::measured_client(&Metrics::default()).await
+        Ok(throttling::retrying(Self::measured_client(&Metrics::default()).await?))
     }
 
-    /// Like [`ClusterSettings::client`], and counts the client's requests in `metrics`.
+    /// A client for the running agent. It repeats no request, and counts them in `metrics`.
     ///
     /// # Errors
     /// When no API server is configured.
@@ -135,6 +141,7 @@ impl ClusterSettings {
         let reconciler = Reconciler {
             client: client.clone(),
             settings: self.infra(),
+            pull_secrets: self.pull_secrets.clone(),
             is_leader: is_leader.clone(),
             latest: latest.clone(),
             metrics: metrics.clone(),
@@ -258,21 +265,26 @@ fn positive(period: Option<duration::Duration>) -> Option<Duration> {
 }
 
 /// A client with a timeout on every request, since the API server may vanish without closing the connection. It never
-/// retries: callers choose their own backoff and error reporting. Its lists are consistent reads.
+/// retries: callers choose their own backoff and error reporting. It honors `Retry-After`, and its lists are
+/// consistent reads.
 fn connect(mut config: kube::Config, limit: Duration, metrics: &Metrics) -> kube::Result<Client> {
     config.connect_timeout = Some(CONNECT_TIMEOUT);
     config.read_timeout = Some(READ_TIMEOUT);
     config.reset_reader_on_write = true;
     config.default_retry = false;
+    config
+        .headers
+        .push((USER_AGENT, HeaderValue::from_static(AGENT_USER_AGENT)));
     let limited = MapFutureLayer::new(move |response| with_timeout(limit, response));
     let requests = ClientMetrics::new(metrics, &config.cluster_url);
     let measured = layer_fn(move |service| requests.wrap(service));
     let consistent = MapRequestLayer::new(consistent_reads::most_recent::<Body>);
-    Ok(ClientBuilder::try_from(config)?
+    let client = ClientBuilder::try_from(config)?
         .with_layer(&consistent)
         .with_layer(&limited)
         .with_layer(&measured)
-        .build())
+        .build();
+    Ok(throttling::honoring_retry_after(client, Clock::System))
 }
 
 async fn with_timeout<T>(limit: Duration, response: impl Future<Output = Result<T, BoxError>>) -> Result<T, BoxError> {
@@ -286,7 +298,6 @@ mod tests {
 
     use futures::StreamExt as _;
     use gateway_agent_support::cluster::watching;
-    use gateway_agent_support::program::clock::Clock;
     use gateway_agent_support::program::test_waiting::completed;
     use k8s_openapi::api::core::v1::Service;
 
@@ -297,8 +308,10 @@ mod tests {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
         let (sender, mut queries) = tokio::sync::mpsc::unbounded_channel();
-        let record = move |uri: hyper::Uri| {
-            sender.send(uri.query().unwrap_or_default().to_owned()).unwrap();
+        let record = move |uri: hyper::Uri, headers: hyper::HeaderMap| {
+            sender
+                .send((uri.query().unwrap_or_default().to_owned(), headers))
+                .unwrap();
             std::future::pending::<()>()
         };
         tokio::spawn(axum::serve(listener, axum::Router::new().fallback(record)).into_future());
@@ -309,7 +322,8 @@ mod tests {
         ] {
             let services = kube::Api::<Service>::all(client.clone());
             let watch = tokio::spawn(watching::follow(services, config, Clock::System).count());
-            let query = queries.recv().await.unwrap();
+            let (query, headers) = queries.recv().await.unwrap();
+            assert_eq!(headers[USER_AGENT], AGENT_USER_AGENT);
             watch.abort();
             assert_eq!(query.contains("sendInitialEvents=true"), streams, "{query}");
             assert!(!query.contains("resourceVersion="), "{query}");

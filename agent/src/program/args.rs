@@ -12,7 +12,7 @@ use gateway_api::duration;
 #[derive(Clone, Debug, Parser)]
 #[command(
     name = "gateway-agent",
-    version,
+    version = gateway_agent_support::program::version::build_version(),
     args_conflicts_with_subcommands = true,
     subcommand_negates_reqs = true,
     about = "An Envoy control plane for the Gateway API",
@@ -105,6 +105,12 @@ pub struct Args {
     /// interfaces in a cluster].
     #[arg(long, value_name = "ADDRESS")]
     pub api_address: Option<SocketAddr>,
+
+    /// A second listen address for the API server's connections to the API and the topology webhook. It needs
+    /// certificates. If it is in use, the agent starts without it [default: port 10250 on all interfaces in a cluster,
+    /// unless --api-address names one interface].
+    #[arg(long, value_name = "ADDRESS")]
+    pub tunnel_address: Option<SocketAddr>,
 
     /// Path to the rate limit service binary. Used in standalone mode when the configuration has `rateLimit` [default:
     /// `ratelimit` on PATH].

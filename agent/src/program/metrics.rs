@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 use std::time::{Duration, SystemTime};
 
 use gateway_agent_support::metrics::{GaugeSample, Metrics};
+use gateway_agent_support::program::version::build_version;
 use rustix::process::{Resource, getrlimit};
 use rustix::time::{ClockId, clock_gettime};
 
@@ -13,7 +14,7 @@ static STARTED: LazyLock<Duration> = LazyLock::new(|| SystemTime::UNIX_EPOCH.ela
 /// Registers the metrics. One that the operating system doesn't report has no series.
 pub(crate) fn register(metrics: &Metrics) {
     metrics.sample("gateway_agent_build_info", "Always 1, with the agent's version", || {
-        vec![GaugeSample::new(1.0).with("version", env!("CARGO_PKG_VERSION"))]
+        vec![GaugeSample::new(1.0).with("version", build_version())]
     });
     metrics.sample_counter(
         "process_cpu_seconds",

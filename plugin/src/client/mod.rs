@@ -1,6 +1,7 @@
 //! The client that commands query: a running agent, or in its place a support bundle or the cluster's objects.
 
 mod agent;
+mod agent_errors;
 mod amending;
 mod backend_pods;
 mod beside;
@@ -9,7 +10,7 @@ mod direct;
 mod files;
 pub(crate) mod local;
 mod location;
-mod network_policies;
+pub(crate) mod network_policies;
 pub(crate) mod queries;
 mod recent;
 mod source;
@@ -122,17 +123,44 @@ impl<'a> QueryClient<'a> {
     /// # Errors
     /// When the API server is unreachable or doesn't accept the user.
     pub fn or_cluster(
-        mut self,
+        self,
         flags: &'a AgentFlags,
         namespace: Option<&str>,
         printer: &mut Printer<'_>,
     ) -> Result<Self, Failure> {
-        let QuerySource::Agent(agent) = &self.queries.source else {
-            return Ok(self);
-        };
-        let Some(absence) = absence_in_cluster(agent)? else {
-            return Ok(self);
-        };
+        Ok(match self.agent_absence()? {
+            Some(absence) => self.reading_cluster(absence, flags, namespace, printer),
+            None => self,
+        })
+    }
+
+    /// Like [`QueryClient::or_cluster`], for a command that doesn't work beside another controller.
+    pub(crate) fn or_cluster_if_installed(
+        self,
+        flags: &'a AgentFlags,
+        namespace: Option<&str>,
+        printer: &mut Printer<'_>,
+    ) -> Result<Self, Failure> {
+        Ok(match self.agent_absence()? {
+            Some(absence) if absence.is_installed => self.reading_cluster(absence, flags, namespace, printer),
+            Some(_) | None => self,
+        })
+    }
+
+    fn agent_absence(&self) -> Result<Option<AgentAbsence>, Failure> {
+        match &self.queries.source {
+            QuerySource::Agent(agent) => absence_in_cluster(agent),
+            QuerySource::AgentBesideOthers(_) | QuerySource::Bundle(_) | QuerySource::Cluster(_) => Ok(None),
+        }
+    }
+
+    fn reading_cluster(
+        mut self,
+        absence: AgentAbsence,
+        flags: &'a AgentFlags,
+        namespace: Option<&str>,
+        printer: &mut Printer<'_>,
+    ) -> Self {
         print_absence(&absence, printer);
 
         let direct = DirectClient::new(flags, absence, self.namespaces_with(namespace));
@@ -140,7 +168,7 @@ impl<'a> QueryClient<'a> {
         if let Some(evidence) = &mut self.queries.evidence {
             evidence.agent = None;
         }
-        Ok(self)
+        self
     }
 
     /// The namespaces in which the user may have permissions. `named` is the one that `-n` names.
@@ -267,7 +295,10 @@ impl<'a> QueryClient<'a> {
         check_freshness: bool,
         may_be_last: impl FnOnce(&[report::Report], &Freshness) -> bool,
     ) -> Result<(Vec<report::Report>, Freshness), Failure> {
-        let (mut reports, freshness) = self.agent()?.reports(questions, check_freshness)?;
+        let (mut reports, freshness) = match self.direct() {
+            Some(direct) => direct.poll(questions)?,
+            None => self.agent()?.reports(questions, check_freshness)?,
+        };
         if may_be_last(&reports, &freshness) {
             reports = self.queries.amended_reports(reports);
         }
@@ -303,7 +334,7 @@ fn absence_in_cluster(agent: &RunningAgent<'_>) -> Result<Option<AgentAbsence>, 
         return Ok(not_installed);
     }
 
-    Ok(agent.unreachable_reason().map(|failure| AgentAbsence {
+    Ok(agent.why_unusable().map(|failure| AgentAbsence {
         failure,
         is_installed: true,
     }))
@@ -321,6 +352,11 @@ fn print_absence(absence: &AgentAbsence, printer: &mut Printer<'_>) {
         failure => printer.note(&failure.to_string()),
     }
     printer.note("source: the cluster's objects, read with your permissions and translated locally");
+    if absence.is_installed {
+        printer.note(
+            "missing without the agent: what the proxies acknowledged or rejected, recent requests, and their history",
+        );
+    }
 }
 
 /// Says on stderr what an answer without an agent lacks, and returns the lowest exit code that this allows.

@@ -43,6 +43,7 @@ use crate::cluster::{self, Cluster};
 use crate::cluster_objects::{self, ClusterObjects, ReadScope};
 use crate::installation::live;
 use crate::installation::objects::CONTROL_PLANE_SELECTOR;
+use crate::installation::version::build_version;
 use crate::offline::{self, ParsedInput};
 use crate::render::printer::Printer;
 use crate::repository::renderer;
@@ -153,7 +154,7 @@ fn with_metadata(
         api_version: API_VERSION.to_owned(),
         kind: "Recording".to_owned(),
         at,
-        program: env!("CARGO_PKG_VERSION").to_owned(),
+        program: build_version().to_owned(),
         namespace: namespace.to_owned(),
         control_plane_namespace,
         files: texts.keys().cloned().collect(),

@@ -13,10 +13,12 @@ use crate::args::source::AgentFlags;
 use crate::args::version::Version;
 use crate::client::{AgentLocation, QueryClient, local_agent_is_running};
 use crate::cluster::{self, Cluster};
+use crate::installation::facts::crd_owner::CrdOwner;
 use crate::installation::facts::manager::AgentManager;
 use crate::installation::facts::{self, InstalledCrd};
 use crate::installation::gateway_api::VERSION as GATEWAY_API_VERSION;
 use crate::installation::skew::{ComponentVersions, VersionSkew, problems};
+use crate::installation::version::{build_order, build_version};
 use crate::render::printer::Printer;
 use crate::render::style::{Mark, Style};
 
@@ -59,7 +61,7 @@ pub fn run(args: &Version, printer: &mut Printer<'_>) -> CommandResult {
     };
 
     let versions = Versions {
-        client: env!("CARGO_PKG_VERSION"),
+        client: build_version(),
         gateway_api: GATEWAY_API_VERSION.trim_start_matches('v'),
         envoy_gateway: "1.10.0",
         envoy: ENVOY_VERSION,
@@ -100,6 +102,7 @@ fn query_versions(
         };
         found.kubernetes = Some(cluster.kubernetes);
         *manager = cluster.manager;
+        found.gateway_api_owner = cluster.gateway_api_owner;
         if let Some(definitions) = cluster.definitions {
             found.installed_gateway_api = Some(crd_versions(&definitions, GATEWAY_API, |crd| {
                 crd.bundle_version.as_ref()
@@ -133,6 +136,7 @@ struct ClusterVersions {
     kubernetes: String,
     /// `None` if the user may not list CRDs.
     definitions: Option<BTreeMap<String, InstalledCrd>>,
+    gateway_api_owner: Option<CrdOwner>,
     manager: AgentManager,
 }
 
@@ -142,9 +146,11 @@ fn query_cluster(agent: &AgentFlags, namespace: &str) -> Result<ClusterVersions,
         let info = cluster
             .request("read the version of the API server", cluster.client.apiserver_version())
             .await?;
+        let definitions = facts::definitions(&cluster).await?;
         Ok(ClusterVersions {
+            gateway_api_owner: facts::gateway_api_owner(&cluster, definitions.as_ref()).await?,
             kubernetes: info.git_version.trim_start_matches('v').to_owned(),
-            definitions: facts::definitions(&cluster).await?,
+            definitions,
             manager: AgentManager::read(&cluster, namespace).await?,
         })
     })
@@ -204,10 +210,17 @@ fn lines(versions: &Versions, style: &Style) -> String {
         proxies,
         kubernetes,
         installed_gateway_api,
+        gateway_api_owner: _,
         definitions,
     } = found;
 
-    let mut lines = format_line!("client           v{client}");
+    let is_development_build = build_order(client).is_some_and(|build| build.commit_time.is_some());
+    let release = if is_development_build {
+        concat!(" (after v", env!("CARGO_PKG_VERSION"), ")")
+    } else {
+        ""
+    };
+    let mut lines = format_line!("client           v{client}{release}");
     lines.push_str(&component_line("agent", agent));
     lines.push_str(&component_line("Envoy", proxies.iter().flatten()));
     lines.push_str(&component_line("Kubernetes", kubernetes));

@@ -183,15 +183,8 @@ impl Installer<'_> {
         for (done, object) in objects.iter().enumerate() {
             running.count(done, objects.len());
             let before = self.facts.existing.get(&key(object));
-            match live::apply(self.cluster, object, before, false).await {
-                Ok((result, _)) => tally.count(result),
-                Err(failure) if object.kind == InstallKind::PodMonitor => {
-                    return Err(failure.hint(
-                        "a PodMonitor requires the Prometheus Operator: install it, or set podMonitor.enabled to false",
-                    ));
-                }
-                Err(failure) => return Err(failure),
-            }
+            let (result, _) = live::apply(self.cluster, object, before, false).await?;
+            tally.count(result);
         }
         Ok(tally)
     }
@@ -275,7 +268,7 @@ fn certificate_status(message: &str, validity: Option<Validity>, now: SystemTime
 }
 
 /// Whether a Secret is missing, or the CA isn't published yet to the agent's clients or to a wanted webhook.
-fn certificates_needed(facts: &ClusterState, webhook_wanted: bool) -> bool {
+pub(super) fn certificates_needed(facts: &ClusterState, webhook_wanted: bool) -> bool {
     let webhook = facts
         .existing
         .iter()

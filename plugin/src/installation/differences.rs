@@ -38,19 +38,22 @@ pub struct Differences {
     pub unparsed: Vec<String>,
 }
 
-/// Checks every object that an agent with these `options` would read.
-///
-/// # Errors
-/// When the API server can't be queried.
-pub async fn gather(cluster: &Cluster, options: &InstallOptions) -> Result<Differences, Failure> {
+/// The configuration of an agent with these `options`.
+pub(crate) fn configuration(options: &InstallOptions) -> Configuration {
     let mut config = Config::new(&options.config.file);
     config.controller_namespace.clone_from(&options.namespace);
-    let configuration = Configuration {
+    options.values.cluster_domain().clone_into(&mut config.dns_domain);
+    Configuration {
         file: Arc::clone(&options.config.file),
         settings: config,
-    };
-    let wanted = ReadScope::by_configuration(&configuration).with_own_secrets(&options.namespace);
-    compare(cluster, &ClusterObjects::read(cluster, wanted).await, &configuration).await
+    }
+}
+
+/// Reads every object that an agent with this `configuration` would read.
+pub(crate) async fn read_objects(cluster: &Cluster, configuration: &Configuration) -> ClusterObjects {
+    let wanted =
+        ReadScope::by_configuration(configuration).with_own_secrets(&configuration.settings.controller_namespace);
+    ClusterObjects::read(cluster, wanted).await
 }
 
 /// Checks the `stored` objects for an agent with this `configuration`.
@@ -136,7 +139,7 @@ impl Differences {
     }
 
     /// Lists the Deployments and DaemonSets of proxies. If that is forbidden, records the kind.
-    async fn list_proxies(&mut self, cluster: &Cluster) -> Result<Vec<Value>, Failure> {
+    pub(super) async fn list_proxies(&mut self, cluster: &Cluster) -> Result<Vec<Value>, Failure> {
         let labels = FLEET_LABELS.map(|(key, value)| format!("{key}={value}")).join(",");
         let mut found = Vec::new();
         for kind in [InstallKind::Deployment, InstallKind::DaemonSet] {

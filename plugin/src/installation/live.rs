@@ -11,6 +11,7 @@ use kube::{Client, Resource};
 use serde::de::{DeserializeOwned, Error as _};
 use serde_json::Value;
 
+use super::objects::key_of;
 use crate::cluster::Cluster;
 
 /// The maximum number of concurrent requests.
@@ -261,6 +262,57 @@ pub async fn apply(
         Some(_) => ApplyResult::Changed,
     };
     Ok((applied, after))
+}
+
+/// The API server's response to a dry run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DryRunResponse {
+    /// The object as it would be stored.
+    Accepted(Value),
+    /// The request failed.
+    Rejected {
+        /// The HTTP status.
+        code: u16,
+        /// The API server's message.
+        message: String,
+    },
+}
+
+/// Sends `request`, which is a dry run.
+///
+/// # Errors
+/// When the API server doesn't answer.
+pub(super) async fn dry_run(
+    cluster: &Cluster,
+    request: impl Future<Output = Result<DynamicObject, kube::Error>>,
+) -> Result<DryRunResponse, Failure> {
+    let response = async {
+        match request.await {
+            Ok(object) => Ok(DryRunResponse::Accepted(document(&object))),
+            Err(kube::Error::Api(status)) => Ok(DryRunResponse::Rejected {
+                code: status.code,
+                message: status.message,
+            }),
+            Err(error) => Err(error),
+        }
+    };
+    cluster.request("send a dry run", response).await
+}
+
+/// Applies `content` as a dry run of the field manager `manager`.
+///
+/// # Errors
+/// When the API server doesn't answer.
+pub(super) async fn dry_run_apply(
+    cluster: &Cluster,
+    kind: InstallKind,
+    content: &Value,
+    manager: &str,
+) -> Result<DryRunResponse, Failure> {
+    let (_, namespace, name) = key_of(kind, content);
+    let api = api(cluster, kind, namespace.as_deref());
+    let params = PatchParams::apply(manager).force().dry_run();
+    dry_run(cluster, api.patch(&name, &params, &Patch::Apply(content))).await
 }
 
 /// Restores an object and its field managers, overwriting any later changes.

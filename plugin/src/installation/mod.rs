@@ -6,6 +6,7 @@ pub mod checks;
 pub mod differences;
 pub mod documents;
 mod downgrades;
+pub(crate) mod environment;
 pub mod facts;
 #[cfg(test)]
 pub(crate) mod fake_cluster;

@@ -29,6 +29,7 @@ pub const KINDS: &[InstallKind] = &[
     InstallKind::PodDisruptionBudget,
     InstallKind::Service,
     InstallKind::Job,
+    InstallKind::NetworkPolicy,
     InstallKind::RoleBinding,
     InstallKind::Role,
     InstallKind::ClusterRoleBinding,

@@ -1,7 +1,10 @@
 //! Detects Kubernetes distributions that restrict what an installation may do.
 
+use gateway_documents::reading;
+use gateway_install::TUNNEL_PORT;
 use gateway_install::values::Values;
 use gateway_plugin_input::exit::Failure;
+use serde_json::json;
 
 use crate::cluster::Cluster;
 
@@ -52,9 +55,19 @@ impl Platform {
     }
 }
 
+/// Whether the API server with this version is GKE's, with or without Autopilot.
+pub fn is_gke(kubernetes_version: &str) -> bool {
+    kubernetes_version.contains("-gke")
+}
+
+/// The values that every GKE cluster gets. The firewall of a private one blocks the webhook's usual port.
+pub fn gke_values() -> Values {
+    // Any map is valid for the chart's keys.
+    reading::read(&json!({ "topologyInjector": { "port": TUNNEL_PORT } })).unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
 
     use super::*;
     use crate::installation::fake_cluster::{response, with_handler};
@@ -81,5 +94,11 @@ mod tests {
         let cluster = with_handler(|_| response(500, "out of order"));
         let failure = Platform::detect(&cluster).await.unwrap_err().to_string();
         assert!(failure.starts_with("can't list the API groups"), "{failure}");
+    }
+
+    #[test]
+    fn webhook_on_gke_uses_the_port_that_its_firewall_allows() {
+        assert!(is_gke("v1.34.1-gke.1829001") && !is_gke("v1.34.1-eks-113cf36"));
+        assert_eq!(gke_values().webhook_port(), 10250);
     }
 }

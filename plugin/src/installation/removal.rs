@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
 use gateway_api::names::DISCOVERY_CONFIG_MAP;
-use gateway_install::{AUTHORITY_CONFIG_MAP, InstallKind, REFUSED_CONFIG_MAP, SECRETS};
+use gateway_install::{AUTHORITY_CONFIG_MAP, InstallKind, REFUSED_CONFIG_MAP, SECRETS, is_data_plane_policy};
 
 use super::backup;
 use super::objects::{GATEWAY_API_EXPERIMENTAL, Key, LEASE};
@@ -114,6 +114,13 @@ impl Removal {
             object_count(found.fleets.len())
         ));
         self.kept.push("the certificates, which proxies use".to_owned());
+
+        let is_needed = |(kind, _, name): &Key| *kind == InstallKind::NetworkPolicy && is_data_plane_policy(name);
+        if self.agent.iter().any(is_needed) {
+            self.agent.retain(|key| !is_needed(key));
+            self.kept
+                .push("the NetworkPolicies that admit their traffic".to_owned());
+        }
     }
 
     /// Removes the CRDs that we installed, and keeps the others.
@@ -234,6 +241,18 @@ mod tests {
             generated: vec![key(InstallKind::Secret, "envoy")],
             neighbours: Vec::new(),
         }
+    }
+
+    #[test]
+    fn network_policy_of_proxies_is_removed_only_with_them() {
+        let policy = |name: &str| (InstallKind::NetworkPolicy, Some("gw".to_owned()), name.to_owned());
+        let installed = InstalledObjects {
+            ours: vec![policy("eg-agent"), policy("eg-proxies")],
+            ..found()
+        };
+        let removed = |fleets| Removal::plan(&installed, RemovalScope { fleets, crds: false }).agent;
+        assert_eq!(removed(false), [policy("eg-agent")]);
+        assert!(removed(true).contains(&policy("eg-proxies")));
     }
 
     #[test]

@@ -24,6 +24,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::{Value, json};
 
 use super::objects::{annotation, config_text, detect_behavior, first_image, is_from_helm_chart, is_ours};
+use super::version::build_version;
 use crate::args::installation::install::{InstallFlags, NamespaceMode, ProxyProfile};
 use crate::render::printer::Printer;
 
@@ -129,6 +130,7 @@ fn values_from_flags(settings: &InstallFlags) -> Values {
     });
     Values {
         image: settings.image.clone(),
+        image_pull_secrets: settings.image_pull_secret.clone(),
         replicas: settings.replicas,
         resources: resources_from_flags(settings),
         gateway_class: settings.gateway_class.clone(),
@@ -342,7 +344,7 @@ pub fn options(namespace: &str, input: InstallInput, earlier: PreviousInstall) -
     let options = InstallOptions {
         namespace: namespace.to_owned(),
         instance: earlier.instance_in(namespace),
-        version: VERSION.to_owned(),
+        version: format!("v{}", build_version()),
         config,
         values,
         autoscaled: earlier.autoscaled,
@@ -353,9 +355,6 @@ pub fn options(namespace: &str, input: InstallInput, earlier: PreviousInstall) -
     }
     Ok(options)
 }
-
-/// The version that is installed: this program's own.
-pub const VERSION: &str = concat!("v", env!("CARGO_PKG_VERSION"));
 
 #[cfg(test)]
 mod tests {

@@ -10,6 +10,7 @@ use gateway_reports::proxies::is_supported_envoy;
 use serde::Serialize;
 
 use crate::args::installation::install::Channel;
+use crate::installation::facts::crd_owner::CrdOwner;
 use crate::installation::facts::manager::AgentManager;
 use crate::installation::gateway_api::{GatewayApiCrds, OLDEST_COMPLETE_VERSION};
 use crate::installation::version::{OLDEST_KUBERNETES, Version, version};
@@ -60,6 +61,9 @@ pub struct ComponentVersions {
     /// The versions of the Gateway API CRDs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub installed_gateway_api: Option<BTreeSet<String>>,
+    /// The part of the platform that manages them.
+    #[serde(skip)]
+    pub gateway_api_owner: Option<CrdOwner>,
     /// The versions of our own CRDs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub definitions: Option<BTreeSet<String>>,
@@ -73,6 +77,7 @@ pub fn problems(client: &str, found: &ComponentVersions, manager: &AgentManager)
         proxies,
         kubernetes,
         installed_gateway_api,
+        gateway_api_owner,
         definitions,
     } = found;
 
@@ -90,7 +95,7 @@ pub fn problems(client: &str, found: &ComponentVersions, manager: &AgentManager)
         problems.extend(kubernetes_skew(kubernetes));
     }
     if let Some(versions) = installed_gateway_api {
-        problems.extend(gateway_api_skews(versions, manager));
+        problems.extend(gateway_api_skews(versions, *gateway_api_owner, manager));
     }
     for crd_version in definitions.iter().flatten() {
         problems.extend(crd_skew(crd_version, client, manager));
@@ -138,9 +143,10 @@ fn kubernetes_skew(kubernetes: &str) -> Option<VersionSkew> {
     Some(VersionSkew::new(&cause, &format!("{major}.{minor} or newer is needed")))
 }
 
-fn gateway_api_skews(versions: &BTreeSet<String>, manager: &AgentManager) -> Vec<VersionSkew> {
-    let fix_with = |plugin_fix: &str| match manager {
-        AgentManager::Plugin => plugin_fix.to_owned(),
+fn gateway_api_skews(versions: &BTreeSet<String>, owner: Option<CrdOwner>, manager: &AgentManager) -> Vec<VersionSkew> {
+    let fix_with = |plugin_fix: &str| match (owner, manager) {
+        (Some(owner), _) => owner.instead_of_upgrade(),
+        (None, AgentManager::Plugin) => plugin_fix.to_owned(),
         _ => format!("run `{}`", GatewayApiCrds::apply_command(Channel::default())),
     };
     if versions.is_empty() {
@@ -190,6 +196,7 @@ mod tests {
             proxies: set(&[ENVOY_VERSION, "1.39.6"]),
             kubernetes: Some("1.34.1+k3s1".to_owned()),
             installed_gateway_api: set(&["1.6.1"]),
+            gateway_api_owner: None,
             definitions: set(&["1.4.0"]),
         }
     }

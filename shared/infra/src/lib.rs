@@ -16,5 +16,6 @@ pub mod render;
 pub mod rollout;
 pub mod settings;
 
+pub use patch::dropped_patch_fields;
 pub use pod::arguments::{LogLevels, log_levels};
 pub use pod::tuning::tune_workload;

@@ -2,6 +2,9 @@
 
 use serde_json::Value;
 
+/// The field manager with which the objects are applied.
+pub const FIELD_MANAGER: &str = "envoy-gateway";
+
 /// The kinds of objects a fleet is made of. They are applied in this order, so that what a pod needs exists before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum InfraKind {

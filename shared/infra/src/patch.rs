@@ -1,10 +1,15 @@
 //! The last step in rendering an object: applying the user's patch.
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
+use gateway_api::envoy_proxy::EnvoyProxySpec;
 use gateway_api::envoy_proxy::kubernetes_infra::{KubernetesPatchSpec, MergeType};
-use gateway_documents::reading::read;
+use gateway_documents::reading::{read, read_with_unknown_fields};
 use gateway_ir::merge::merge;
 use gateway_ir::merge::strategic::Shape;
+use k8s_openapi::api::apps::v1::{DaemonSet, Deployment};
+use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscaler;
+use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -109,4 +114,83 @@ fn apply(mut content: Value, patch: &ObjectPatch<'_>) -> Result<Value, Diagnosti
     }
     merge(&mut content, value, how, patch.shape).map_err(|fault| patch.fault(fault))?;
     Ok(content)
+}
+
+/// The paths of the fields in an EnvoyProxy's patches that are dropped, because our Kubernetes types lack them.
+pub fn dropped_patch_fields(spec: &EnvoyProxySpec) -> Vec<String> {
+    let mut paths = Vec::new();
+    let Some(kubernetes) = spec.provider.as_ref().and_then(|provider| provider.kubernetes.as_ref()) else {
+        return paths;
+    };
+    if let Some(settings) = &kubernetes.envoy_deployment {
+        paths.extend(unknown_fields::<Deployment>("envoyDeployment", settings.patch.as_ref()));
+    }
+    if let Some(settings) = &kubernetes.envoy_daemon_set {
+        paths.extend(unknown_fields::<DaemonSet>("envoyDaemonSet", settings.patch.as_ref()));
+    }
+    if let Some(settings) = &kubernetes.envoy_service {
+        paths.extend(unknown_fields::<Service>("envoyService", settings.patch.as_ref()));
+    }
+    if let Some(settings) = &kubernetes.envoy_hpa {
+        paths.extend(unknown_fields::<HorizontalPodAutoscaler>(
+            "envoyHpa",
+            settings.patch.as_ref(),
+        ));
+    }
+    if let Some(settings) = &kubernetes.envoy_pdb {
+        paths.extend(unknown_fields::<PodDisruptionBudget>(
+            "envoyPDB",
+            settings.patch.as_ref(),
+        ));
+    }
+    paths
+}
+
+fn unknown_fields<T: DeserializeOwned>(field: &str, patch: Option<&KubernetesPatchSpec>) -> Vec<String> {
+    let Some(patch) = patch else { return Vec::new() };
+    // Rendering reports a value of the wrong type.
+    let (_, unknown) = read_with_unknown_fields::<T>(&without_directives(&patch.value));
+    unknown
+        .iter()
+        .map(|path| format!("spec.provider.kubernetes.{field}.patch.value.{path}"))
+        .collect()
+}
+
+/// What a patch sets: without its nulls, and without keys such as `$patch`.
+fn without_directives(patch: &Value) -> Value {
+    match patch {
+        Value::Array(items) => items.iter().map(without_directives).collect(),
+        Value::Object(fields) => {
+            let set = fields
+                .iter()
+                .filter(|(key, value)| !key.starts_with('$') && !value.is_null());
+            Value::Object(
+                set.map(|(key, value)| (key.clone(), without_directives(value)))
+                    .collect(),
+            )
+        }
+        scalar => scalar.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn unknown_field_of_a_patch_is_listed_but_directives_and_nulls_are_not() {
+        let pod = json!({
+            "containers": [{"name": "old", "$patch": "delete"}, {"name": "envoy", "resources": {"limits": {"cpu": 2}}}],
+            "nodeSelector": {"disk": null},
+            "volumes": [{"name": "cache", "emptyDir": {"future": 1}}],
+        });
+        let kubernetes = json!({"envoyDeployment": {"patch": {"value": {"spec": {"template": {"spec": pod}}}}}});
+        let spec = read(&json!({"provider": {"type": "Kubernetes", "kubernetes": kubernetes}})).unwrap();
+        assert_eq!(
+            dropped_patch_fields(&spec),
+            ["spec.provider.kubernetes.envoyDeployment.patch.value.spec.template.spec.volumes[0].emptyDir.future"]
+        );
+    }
 }

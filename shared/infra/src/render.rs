@@ -1,6 +1,8 @@
 //! InfraIR to Kubernetes objects.
 
+use gateway_api::config::Config;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
+use gateway_api::envoy_proxy::EnvoyProxySpec;
 use gateway_api::envoy_proxy::kubernetes_infra::KubernetesPatchSpec;
 use gateway_api::envoy_proxy::provider::EnvoyProxyKubernetesProvider;
 use gateway_ir::infra::Infra;
@@ -16,6 +18,8 @@ use crate::objects::service::service;
 use crate::objects::service_account::service_account;
 use crate::objects::workload::{daemon_set, deployment};
 use crate::patch::{ObjectPatch, finish_object};
+use crate::pod::pull_secrets::add_pull_secrets;
+use crate::pod::tuning::tune_workload;
 use crate::settings::InfraSettings;
 
 /// The objects of one fleet, in the order they are applied.
@@ -38,6 +42,27 @@ pub fn render(infra: &Infra, settings: &InfraSettings) -> Result<Vec<InfraObject
     }
     faults.extend(isolation::violations(&fleet, &objects));
     if faults.is_empty() { Ok(objects) } else { Err(faults) }
+}
+
+/// Like [`render`], as the agent applies them: with a tuned Envoy, and with the `pull_secrets` of the agent's image.
+///
+/// # Errors
+/// As with [`render`].
+pub fn render_for_cluster(
+    infra: &Infra,
+    settings: &InfraSettings,
+    pull_secrets: &[String],
+) -> Result<Vec<InfraObject>, Vec<Diagnostic>> {
+    let mut objects = render(infra, settings)?;
+    let config = Config::new(&settings.file);
+    let default_spec = EnvoyProxySpec::default();
+    let envoy_proxy = infra.proxy.as_ref().and_then(|proxy| proxy.config.as_ref());
+    let spec = envoy_proxy.map_or(&default_spec, |own| &own.spec);
+    for object in &mut objects {
+        tune_workload(&mut object.content, spec, &config);
+        add_pull_secrets(&mut object.content, &settings.shutdown_manager_image, pull_secrets);
+    }
+    Ok(objects)
 }
 
 /// Every object of the fleet, or why it can't be rendered.

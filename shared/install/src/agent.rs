@@ -5,15 +5,13 @@ use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::chart::{ResolvedValues, is_empty, put, put_unless_empty, union};
+use super::network::ports::{API_PORT, TUNNEL_PORT, WEBHOOK_PORT};
 use super::object::{InstallKind, InstallObject, InstallStep};
 use super::options::InstallOptions;
 use super::{CONFIG_MAP, NAME, labels};
 
-/// The port of the API that `kubectl gateway` calls.
-pub const API_PORT: u16 = 19010;
-
-/// The port of the topology webhook.
-const WEBHOOK_PORT: u16 = 9443;
+/// The environment variable with the names of the image's pull Secrets, separated by commas.
+pub const PULL_SECRETS_VARIABLE: &str = "GATEWAY_AGENT_IMAGE_PULL_SECRETS";
 
 /// The environment variable with the cluster's DNS domain.
 pub const CLUSTER_DOMAIN: &str = "KUBERNETES_CLUSTER_DOMAIN";
@@ -26,7 +24,7 @@ const CONFIG_HASH: &str = "kubectl-gateway/config-hash";
 
 /// The ports of the Service. The plugin's API and the webhook are added unless the values list them.
 fn ports(options: &InstallOptions, values: &ResolvedValues) -> Vec<Value> {
-    let mut required = vec![("api", API_PORT)];
+    let mut required = vec![("api", API_PORT), ("tunnel", TUNNEL_PORT)];
     if options.config.topology_injector() {
         required.push(("webhook", WEBHOOK_PORT));
     }
@@ -164,8 +162,7 @@ fn agent_container(options: &InstallOptions, values: &ResolvedValues) -> Value {
     let extra_env = values.list("deployment.envoyGateway.extraEnv");
     let mut agent = container(options, NAME, json!(args), extra_env);
 
-    let container_ports = ports(options, values).iter().map(container_port).collect();
-    put(&mut agent, "ports", container_ports);
+    put(&mut agent, "ports", json!(container_ports(options, values)));
     put(&mut agent, "volumeMounts", json!(volume_mounts(values)));
 
     let copied = ["startupProbe", "livenessProbe", "readinessProbe", "resources"];
@@ -173,6 +170,11 @@ fn agent_container(options: &InstallOptions, values: &ResolvedValues) -> Value {
     let security_context = values.get("deployment.envoyGateway.securityContext");
     set_security_context(options, security_context, &mut agent);
     agent
+}
+
+/// The ports of the agent's container.
+pub(super) fn container_ports(options: &InstallOptions, values: &ResolvedValues) -> Vec<Value> {
+    ports(options, values).iter().map(container_port).collect()
 }
 
 /// The container's port behind a port of the Service.
@@ -201,14 +203,19 @@ pub(super) fn container(options: &InstallOptions, name: &str, args: Value, extra
 }
 
 /// The name of each environment variable that the agent needs, with its `value` or `valueFrom`.
-fn built_in_variables(options: &InstallOptions) -> [(&'static str, Value); 4] {
+fn built_in_variables(options: &InstallOptions) -> Vec<(&'static str, Value)> {
     let field = |path: &str| json!({ "valueFrom": { "fieldRef": { "apiVersion": "v1", "fieldPath": path } } });
-    [
+    let mut variables = vec![
         ("ENVOY_GATEWAY_NAMESPACE", field("metadata.namespace")),
         (CLUSTER_DOMAIN, json!({ "value": options.values.cluster_domain() })),
         ("POD_NAME", field("metadata.name")),
         ("GATEWAY_AGENT_IMAGE", json!({ "value": options.values.image() })),
-    ]
+    ];
+    let pull_secrets = options.values.pull_secret_names();
+    if !pull_secrets.is_empty() {
+        variables.push((PULL_SECRETS_VARIABLE, json!({ "value": pull_secrets.join(",") })));
+    }
+    variables
 }
 
 fn image_pull_policy(options: &InstallOptions) -> Value {
@@ -238,18 +245,9 @@ pub(super) fn set_scheduling_and_pull_secrets(
 ) {
     values.copy(section, &["nodeSelector", "tolerations", "affinity"], pod);
 
-    let from_own_key = options
-        .values
-        .image_pull_secrets
-        .iter()
-        .map(|name| json!({ "name": name }))
-        .collect();
-    let from_chart = options.values.chart.first_non_empty(&[
-        "global.imagePullSecrets",
-        "deployment.envoyGateway.imagePullSecrets",
-        "global.images.envoyGateway.pullSecrets",
-    ]);
-    put_unless_empty(pod, "imagePullSecrets", non_empty_or(from_own_key, from_chart));
+    let names = options.values.pull_secret_names();
+    let references = names.iter().map(|name| json!({ "name": name })).collect();
+    put_unless_empty(pod, "imagePullSecrets", references);
 }
 
 /// `value`, or `default` if it is empty.

@@ -1,6 +1,6 @@
 //! The earlier names of renamed methods. The workspace uses none of them. `gateway-shared` has those of other items.
 
-use crate::{InstallKind, InstallObject, InstallStep, chart, configuration, values};
+use crate::{InstallStep, chart, configuration, values};
 
 #[doc(hidden)]
 impl configuration::ConfigFile {
@@ -20,22 +20,6 @@ impl chart::ChartValues {
     #[deprecated]
     pub fn text(&self, path: &str) -> Option<&str> {
         self.non_empty_string(path)
-    }
-}
-
-#[doc(hidden)]
-impl InstallKind {
-    #[deprecated]
-    pub fn of(api_version: &str, kind: &str) -> Option<Self> {
-        Self::from_version_and_kind(api_version, kind)
-    }
-}
-
-#[doc(hidden)]
-impl InstallObject {
-    #[deprecated]
-    pub fn place(&self) -> String {
-        self.qualified_name()
     }
 }
 

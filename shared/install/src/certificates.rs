@@ -16,14 +16,13 @@ pub(super) fn name(options: &InstallOptions) -> String {
 /// The Job. It leaves existing certificates and keys unchanged.
 pub(super) fn job(options: &InstallOptions) -> InstallObject {
     let values = options.values.resolved();
-    let pod_labels = union([json!({ "app": "certgen" }), values.get("certgen.job.pod.labels")]);
     let mut job = json!({
         "metadata": labels::metadata(options, &name(options)),
         "spec": {
             "backoffLimit": 1,
             "completions": 1,
             "parallelism": 1,
-            "template": { "metadata": { "labels": pod_labels }, "spec": pod(options, &values) },
+            "template": { "metadata": { "labels": pod_labels(&values) }, "spec": pod(options, &values) },
         },
     });
 
@@ -39,6 +38,11 @@ pub(super) fn job(options: &InstallOptions) -> InstallObject {
         values.get("certgen.job.ttlSecondsAfterFinished"),
     );
     InstallObject::new(InstallStep::Certificates, InstallKind::Job, job)
+}
+
+/// The labels of the Job's pod.
+pub(super) fn pod_labels(values: &ResolvedValues) -> Value {
+    union([json!({ "app": "certgen" }), values.get("certgen.job.pod.labels")])
 }
 
 fn pod(options: &InstallOptions, values: &ResolvedValues) -> Value {

@@ -9,6 +9,7 @@ pub mod configuration;
 mod images;
 mod labels;
 mod monitoring;
+mod network;
 pub mod object;
 pub mod options;
 mod profile;
@@ -19,12 +20,14 @@ pub mod values;
 
 use std::collections::BTreeMap;
 
-pub use agent::{API_PORT, CLUSTER_DOMAIN, VALUES_ANNOTATION};
+pub use agent::{CLUSTER_DOMAIN, PULL_SECRETS_VARIABLE, VALUES_ANNOTATION};
 pub use certificates::{Validity, validity};
 pub use gateway_api::names::{AUTHORITY_CONFIG_MAP, CONFIG_MAP, CONTROL_PLANE as NAME, REFUSED_CONFIG_MAP};
 use gateway_api::names::{OIDC_HMAC_SECRET, PROXY_SECRET, RATE_LIMIT_SECRET};
 use gateway_resources::crds;
 pub use labels::{CHART, INSTANCE, MANAGED_BY, MANAGER, VERSION};
+pub use network::policies::{CONTROL_PLANE_ANNOTATION, is_data_plane_policy};
+pub use network::ports::{API_PORT, TUNNEL_PORT};
 pub use object::{InstallKind, InstallObject, InstallStep};
 pub use options::InstallOptions;
 use serde_json::json;
@@ -50,6 +53,7 @@ pub fn render(options: &InstallOptions) -> Vec<InstallObject> {
         objects.push(namespace(options));
     }
     objects.extend(rbac::objects(options));
+    objects.extend(network::policies::objects(options));
     objects.extend(topology_webhook::object(options));
     objects.push(certificates::job(options));
     objects.push(configuration(options));

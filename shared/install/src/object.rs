@@ -10,7 +10,7 @@ pub enum InstallStep {
     Definitions,
     /// The namespace.
     Namespace,
-    /// Accounts, roles, bindings.
+    /// Accounts, roles, bindings and NetworkPolicies.
     Permissions,
     /// The webhook, whose `caBundle` the next step fills in.
     Webhook,
@@ -110,6 +110,8 @@ kinds! {
     ValidatingAdmissionPolicy = "admissionregistration.k8s.io", "v1", "validatingadmissionpolicies", false;
     /// The binding of that policy.
     ValidatingAdmissionPolicyBinding = "admissionregistration.k8s.io", "v1", "validatingadmissionpolicybindings", false;
+    /// Admits the traffic of our pods in a namespace that denies by default.
+    NetworkPolicy = "networking.k8s.io", "v1", "networkpolicies", true;
 }
 
 impl InstallKind {

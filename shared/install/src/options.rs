@@ -9,6 +9,7 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity as WrittenQuantity;
 use super::chart::is_empty;
 use super::configuration::ConfigFile;
 use super::images;
+use super::network::ports::{TUNNEL_PORT, WEBHOOK_PORT};
 use super::values::Values;
 
 /// The instance label of Envoy Gateway's chart when it is installed as documented.
@@ -50,6 +51,8 @@ impl InstallOptions {
         check_image(values, &mut faults);
         check_disruption_budget(values, &mut faults);
         check_pull_policy(values, &mut faults);
+        check_pull_secrets(values, &mut faults);
+        check_network(values, &mut faults);
 
         check_namespace("namespace", namespace, &mut faults);
         if !is_dns_label(instance) {
@@ -123,6 +126,30 @@ fn check_pull_policy(values: &Values, faults: &mut Vec<Diagnostic>) {
     {
         let message = format!("`{policy}` is not a valid pull policy: use Always, IfNotPresent or Never");
         faults.push(invalid("imagePullPolicy", message));
+    }
+}
+
+fn check_pull_secrets(values: &Values, faults: &mut Vec<Diagnostic>) {
+    for name in values.pull_secret_names() {
+        if !name
+            .chars()
+            .all(|character| matches!(character, 'a'..='z' | '0'..='9' | '-' | '.'))
+        {
+            let message = format!("`{name}` is not the name of a Secret: use only a-z, 0-9, - and .");
+            faults.push(invalid("imagePullSecrets", message));
+        }
+    }
+}
+
+fn check_network(values: &Values, faults: &mut Vec<Diagnostic>) {
+    const NAMESPACES: &str = "networkPolicy.proxyNamespaces";
+    let port = values.webhook_port();
+    if ![WEBHOOK_PORT, TUNNEL_PORT].map(u64::from).contains(&port) {
+        let message = format!("the webhook is not served on port {port}: use {WEBHOOK_PORT} or {TUNNEL_PORT}");
+        faults.push(invalid("topologyInjector.port", message));
+    }
+    for name in values.resolved().list(NAMESPACES) {
+        check_namespace(NAMESPACES, name.as_str().unwrap_or_default(), faults);
     }
 }
 

@@ -5,6 +5,7 @@ use k8s_openapi::api::admissionregistration::v1::MutatingWebhookConfiguration;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Service, ServiceAccount};
+use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, Role, RoleBinding};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
@@ -40,6 +41,7 @@ fn options_for_each_mode() -> Vec<InstallOptions> {
         options(values(NamespaceMode::ControllerNamespace, &["shop"])),
         options(values(NamespaceMode::GatewayNamespace, &["shop", "infra"])),
         options(values(NamespaceMode::GatewayNamespace, &[])),
+        options(serde_yaml::from_str("networkPolicy: {enabled: true}").unwrap()),
     ]
 }
 
@@ -65,6 +67,7 @@ fn every_rendered_object_deserializes_as_its_kubernetes_type() {
             InstallKind::Role => parses::<Role>(&object),
             InstallKind::RoleBinding => parses::<RoleBinding>(&object),
             InstallKind::MutatingWebhookConfiguration => parses::<MutatingWebhookConfiguration>(&object),
+            InstallKind::NetworkPolicy => parses::<NetworkPolicy>(&object),
             InstallKind::Namespace => parses::<Namespace>(&object),
             InstallKind::CustomResourceDefinition => {
                 let _: CustomResourceDefinition = serde_json::from_value(object.content.clone()).unwrap();

@@ -7,6 +7,10 @@ use super::labels;
 use super::object::{InstallKind, InstallObject, InstallStep};
 use super::options::InstallOptions;
 
+/// Matches the pods of a Deployment with the default name of proxies in the agent's namespace. Kubernetes cuts a long
+/// name, and the pod's then has 63 characters.
+const HAS_DEFAULT_NAME: &str = "request.name.matches('^envoy-(.+-[0-9a-f]{8}-[a-z0-9]+-[a-z0-9]{5}|.{57})$')";
+
 /// The webhook's name, which includes the namespace to be unique per control plane.
 pub(super) fn name(options: &InstallOptions) -> String {
     format!("envoy-gateway-topology-injector.{}", options.namespace)
@@ -35,8 +39,14 @@ pub(super) fn object(options: &InstallOptions) -> Option<InstallObject> {
     ))
 }
 
-/// The entry that sends the bindings of pods to the agent.
+/// The entry that sends the bindings of proxies to the agent. A Binding lacks its pod's labels, so only the name shows a
+/// proxy. For proxies with other names, the agent adds copies of this entry.
 fn webhook(options: &InstallOptions) -> Value {
+    let is_proxy = if options.config.file.gateway_namespace_mode() {
+        "false"
+    } else {
+        HAS_DEFAULT_NAME
+    };
     let mut webhook = json!({
         "name": "topology.webhook.gateway.envoyproxy.io",
         "admissionReviewVersions": ["v1"],
@@ -46,12 +56,13 @@ fn webhook(options: &InstallOptions) -> Value {
                 "name": super::NAME,
                 "namespace": options.namespace,
                 "path": "/inject-pod-topology",
-                "port": 9443,
+                "port": options.values.webhook_port(),
             },
         },
         // A proxy without its zone is better than no proxy, and none should wait long for it.
         "failurePolicy": "Ignore",
         "timeoutSeconds": 5,
+        "matchConditions": [{ "name": "default-proxy-names", "expression": is_proxy }],
         "rules": [{
             "operations": ["CREATE"],
             "apiGroups": [""],

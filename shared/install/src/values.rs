@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use gateway_api::config::DEFAULT_DNS_DOMAIN;
 use gateway_api::envoy_gateway::provider::KubernetesDeployModeType;
 use gateway_api::envoy_proxy::profile::{ProfileChoice, ProxyProfile};
+use gateway_documents::pointer::{items_at, string_at};
 use k8s_openapi::api::core::v1::{Affinity, EnvVar, ResourceRequirements, Toleration, TopologySpreadConstraint};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::chart::keys::{KEYS, ValuesKey};
 use crate::chart::{ChartValues, ResolvedValues, is_empty, nested};
+use crate::network::ports::WEBHOOK_PORT;
 use crate::{images, profile};
 
 /// The image that is released together with this build. `make release` sets it.
@@ -259,6 +261,29 @@ impl Values {
         }
         let from_chart = images::agent_image(&self.chart).map(|(_, image)| image);
         images::resolved(&self.chart, from_chart.as_deref(), DEFAULT_IMAGE)
+    }
+
+    /// The names of the Secrets with which the agent's image is pulled.
+    pub fn pull_secret_names(&self) -> Vec<String> {
+        let mut names = self.image_pull_secrets.clone();
+        if names.is_empty() {
+            let references = self.chart.first_non_empty(&[
+                "global.imagePullSecrets",
+                "deployment.envoyGateway.imagePullSecrets",
+                "global.images.envoyGateway.pullSecrets",
+            ]);
+            for reference in items_at(&references, "") {
+                names.push(string_at(reference, "/name").to_owned());
+            }
+        }
+        names.retain(|name| !name.is_empty());
+        names
+    }
+
+    /// The port at which the API server calls the topology webhook.
+    pub fn webhook_port(&self) -> u64 {
+        let port = self.chart.get("topologyInjector.port").and_then(Value::as_u64);
+        port.unwrap_or(WEBHOOK_PORT.into())
     }
 
     /// Whether the values fix the version of the agent's image, so that it doesn't follow the plugin's.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use gateway_agent_controller::translation::{LatestTranslation, PublishedTranslation};
 use gateway_agent_history::journal::Journal;
 use gateway_agent_provider::LoadedObjects;
+use gateway_agent_support::program::version::build_version;
 use gateway_agent_xds::cache::SnapshotCache;
 use gateway_api::envoy_gateway::EnvoyGateway;
 use gateway_api::envoy_gateway::extension::GroupVersionKind;
@@ -584,7 +585,7 @@ impl Agent for ExplainService {
 
     async fn version(&self, _: Request<VersionRequest>) -> Result<Response<VersionResponse>, Status> {
         Ok(Response::new(VersionResponse {
-            version: env!("CARGO_PKG_VERSION").to_owned(),
+            version: build_version().to_owned(),
             api_version: API_VERSION.to_owned(),
         }))
     }

@@ -2,12 +2,9 @@
 
 use std::sync::Arc;
 
-use gateway_api::config::Config;
-use gateway_api::envoy_proxy::EnvoyProxySpec;
 use gateway_infra::object::{InfraKind, InfraObject};
-use gateway_infra::render::render;
+use gateway_infra::render::render_for_cluster;
 use gateway_infra::settings::InfraSettings;
-use gateway_infra::tune_workload;
 use gateway_ir::infra::ProxyInfra;
 use gateway_translate::fleets::classes::ClassDecision;
 use gateway_translate::fleets::fleet::Fleet;
@@ -46,6 +43,8 @@ pub(super) struct RenderedObject {
 pub(super) struct RenderContext {
     /// The render settings.
     pub(super) settings: InfraSettings,
+    /// The names of the pull Secrets of the agent's image.
+    pub(super) pull_secrets: Vec<String>,
     /// Whether fleets run in the namespaces of their Gateways.
     pub(super) gateway_namespace_mode: bool,
 }
@@ -81,16 +80,10 @@ pub(super) fn desired_state(
             render_context.settings.controller_namespace
         )));
     }
-    let mut objects = match render(&fleet.infra, &render_context.settings) {
+    let objects = match render_for_cluster(&fleet.infra, &render_context.settings, &render_context.pull_secrets) {
         Ok(objects) => objects,
         Err(faults) => return DesiredState::Keep(Some(unrenderable(&faults))),
     };
-    let config = Config::new(&render_context.settings.file);
-    let default_spec = EnvoyProxySpec::default();
-    let spec = proxy.config.as_ref().map_or(&default_spec, |own| &own.spec);
-    for object in &mut objects {
-        tune_workload(&mut object.content, spec, &config);
-    }
     // In a Gateway's namespace, the ServiceAccount is the fleet's identity at the xDS server.
     let account_may_exist = service_account_name(proxy).is_some() && !render_context.gateway_namespace_mode;
     finish(objects, &owner, fleet, account_may_exist)

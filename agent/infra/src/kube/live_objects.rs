@@ -17,7 +17,7 @@ use serde_json::{Map, Value, json};
 use super::kinds::InfraObjectId;
 
 /// The field manager for fleet objects. It is the same as Envoy Gateway's, so either can take over the other's objects.
-pub(super) const FIELD_MANAGER: &str = "envoy-gateway";
+pub(super) const FIELD_MANAGER: &str = gateway_infra::object::FIELD_MANAGER;
 
 /// One live object.
 #[derive(Clone, Debug, PartialEq, Eq)]

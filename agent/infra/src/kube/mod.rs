@@ -49,6 +49,7 @@ pub use self::ready_pods::ReadyPods;
 use self::rollout::{LookupResult, RolloutMetrics, Rollouts};
 use self::state::ReconcilerState;
 use self::watches::{WatchEvent, WatchId, Watches};
+use crate::webhook_scope::WebhookScope;
 
 /// How many fleets are reconciled concurrently.
 const MAX_CONCURRENT_FLEETS: usize = 8;
@@ -68,6 +69,8 @@ pub struct Reconciler {
     pub client: Client,
     /// The render settings.
     pub settings: InfraSettings,
+    /// The names of the pull Secrets of the agent's image.
+    pub pull_secrets: Vec<String>,
     /// Whether this replica is the leader: only the leader writes, every replica watches.
     pub is_leader: watch::Receiver<bool>,
     /// The latest translation.
@@ -123,6 +126,7 @@ impl Reconciler {
                 watches.nodes();
             }
             event_loop.update_leadership();
+            event_loop.update_webhook_scope().await;
             event_loop.start_actions();
             event_loop.start_rollout_lookups();
             event_loop.publish_status(&publish);
@@ -148,6 +152,8 @@ struct EventLoop {
     rollouts: Rollouts,
     rollout_lookups: JoinSet<LookupResult>,
     rollout_metrics: RolloutMetrics,
+    /// `None` if the topology injector is disabled.
+    webhook_scope: Option<WebhookScope>,
 }
 
 impl EventLoop {
@@ -156,12 +162,15 @@ impl EventLoop {
         let Reconciler {
             client,
             settings,
+            pull_secrets,
             is_leader,
             mut latest,
             metrics,
         } = reconciler;
         latest.mark_changed();
 
+        let has_webhook = !settings.topology_injector_disabled();
+        let webhook_scope = has_webhook.then(|| WebhookScope::new(client.clone(), &settings.controller_namespace));
         let context = ReconcileContext {
             client,
             scope: Arc::new(ManagedScope {
@@ -174,6 +183,7 @@ impl EventLoop {
         let render_context = RenderContext {
             gateway_namespace_mode: settings.file.gateway_namespace_mode(),
             settings,
+            pull_secrets,
         };
         Self {
             state: ReconcilerState::new(render_context, sources),
@@ -188,6 +198,7 @@ impl EventLoop {
             rollouts: Rollouts::default(),
             rollout_lookups: JoinSet::new(),
             rollout_metrics: metrics.with_registry(RolloutMetrics::new),
+            webhook_scope,
         }
     }
 
@@ -197,6 +208,18 @@ impl EventLoop {
             self.state.on_leadership();
         }
         self.is_leader = is_leader;
+    }
+
+    /// On the leader, lists the workloads in the webhook. That must be done before their pods are scheduled.
+    async fn update_webhook_scope(&mut self) {
+        let Some(scope) = &mut self.webhook_scope else { return };
+        if self.is_leader
+            && let Some(patterns) = self.state.custom_pod_names()
+        {
+            scope.update(patterns).await;
+        } else {
+            scope.forget();
+        }
     }
 
     /// On the leader, starts a task for each fleet that needs actions, up to [`MAX_CONCURRENT_FLEETS`].
@@ -262,10 +285,11 @@ impl EventLoop {
     fn wake_at(&self) -> Option<Instant> {
         let can_start_actions = self.is_leader && self.actions.len() < MAX_CONCURRENT_FLEETS;
         let next_action = if can_start_actions { self.state.wake_at() } else { None };
-        match (next_action, self.rollouts.wake_at()) {
-            (Some(action), Some(lookup)) => Some(action.min(lookup)),
-            (action, lookup) => action.or(lookup),
-        }
+        let next_scope_check = self.webhook_scope.as_ref().and_then(WebhookScope::wake_at);
+        [next_action, self.rollouts.wake_at(), next_scope_check]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     fn on_translation(&mut self) {

@@ -228,7 +228,7 @@ fn missing_crd_finding(whose: &str, kinds: &[&str]) -> ManifestFinding {
         ("are", "they are")
     };
     let message = format!(
-        "{} {verb} not installed: install the CRDs of {whose}; {them} then watched automatically",
+        "{} {verb} not installed: {them} watched automatically once the cluster has these CRDs of {whose}",
         kinds.join(", ")
     );
     ManifestFinding {

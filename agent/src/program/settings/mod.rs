@@ -16,8 +16,8 @@ use gateway_api::envoy_gateway::{EnvoyGateway, EnvoyGatewayAdminAddress};
 use gateway_api::kubernetes::quantity::Quantity;
 use gateway_api::names::HOST_STATE;
 use gateway_infra::rate_limit::{CONFIGURATION_PORT, check, render};
-use gateway_install::API_PORT;
 use gateway_install::values::DEFAULT_IMAGE;
+use gateway_install::{API_PORT, TUNNEL_PORT};
 use gateway_resources::decode::{self, DecodedConfig, ManifestFinding};
 use gateway_translate::policies::cluster_settings::of_rate_limit_service;
 
@@ -85,6 +85,8 @@ pub struct Settings {
     pub xds_max_connection_age_grace: Option<Duration>,
     /// Where the plugin's API listens; `None` for a socket in the state directory, which only our own user opens.
     pub api_address: Option<SocketAddr>,
+    /// Where the API server also reaches the API and the webhook.
+    pub tunnel_address: Option<SocketAddr>,
     /// Where health and log level are served.
     pub admin_address: SocketAddr,
     /// Where metrics are served; `None` when they are switched off.
@@ -112,6 +114,8 @@ pub struct ProcessEnvironment {
     pub dns_domain: Option<String>,
     /// The image of our container.
     pub image: String,
+    /// The names of that image's pull Secrets.
+    pub pull_secrets: Vec<String>,
     /// The name of our pod.
     pub pod: String,
     /// Whether the primary IP family of the cluster's Services is IPv6.
@@ -130,6 +134,10 @@ impl ProcessEnvironment {
             namespace: variable("ENVOY_GATEWAY_NAMESPACE"),
             dns_domain: variable("KUBERNETES_CLUSTER_DOMAIN"),
             image: variable("GATEWAY_AGENT_IMAGE").unwrap_or_else(|| DEFAULT_IMAGE.to_owned()),
+            pull_secrets: match variable(gateway_install::PULL_SECRETS_VARIABLE) {
+                Some(names) => names.split(',').map(str::to_owned).collect(),
+                None => Vec::new(),
+            },
             pod: variable("POD_NAME")
                 .or_else(|| variable("HOSTNAME"))
                 .unwrap_or_else(|| "gateway-agent".to_owned()),
@@ -165,6 +173,22 @@ impl Placement {
             Some(address) => Some(address),
             None if self.runs_envoys => None,
             None => Some(self.default_address(port)),
+        }
+    }
+
+    /// The address of the tunnel port. It never exposes an API without authentication, nor by default one that
+    /// `api_address` confines to one interface.
+    fn tunnel_address(
+        &self,
+        flag: Option<SocketAddr>,
+        api_address: Option<SocketAddr>,
+    ) -> anyhow::Result<Option<SocketAddr>> {
+        let authenticates = self.in_cluster && self.certificates.is_some();
+        let is_on_all_interfaces = api_address.is_some_and(|address| address.ip().is_unspecified());
+        match flag {
+            Some(_) if !authenticates => bail!("--tunnel-address needs the Kubernetes provider and certificates"),
+            None if authenticates && is_on_all_interfaces => Ok(Some(self.default_address(TUNNEL_PORT))),
+            flag => Ok(flag),
         }
     }
 
@@ -281,6 +305,7 @@ impl Settings {
             xds_max_connection_age: positive(xds.max_connection_age, "xdsServer.maxConnectionAge")?,
             xds_max_connection_age_grace: positive(xds.max_connection_age_grace, "xdsServer.maxConnectionAgeGrace")?,
             api_address,
+            tunnel_address: placement.tunnel_address(args.tunnel_address, api_address)?,
             admin_address: match args.admin_address {
                 Some(address) => address,
                 None => admin_address(config.admin.as_ref().and_then(|admin| admin.address.as_ref()))?,
@@ -313,6 +338,7 @@ impl Settings {
             xds_max_connection_age,
             xds_max_connection_age_grace,
             api_address,
+            tunnel_address,
             admin_address,
             metrics_address,
             health_address,
@@ -345,6 +371,7 @@ impl Settings {
                 "xDS server limits",
             ),
             (*api_address != newer.api_address, "API address"),
+            (*tunnel_address != newer.tunnel_address, "tunnel address"),
             (*admin_address != newer.admin_address, "admin address"),
             (*metrics_address != newer.metrics_address, "metrics address"),
             (*health_address != newer.health_address, "health probe address"),
@@ -372,6 +399,7 @@ fn cluster_settings(
         dns_domain: translation.dns_domain.clone(),
         ipv6_cluster: environment.ipv6_cluster,
         image: environment.image.clone(),
+        pull_secrets: environment.pull_secrets.clone(),
         pod: environment.pod.clone(),
     };
     cluster.check_election()?;

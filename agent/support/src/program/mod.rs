@@ -8,6 +8,7 @@ pub mod private_files;
 pub mod sockets;
 pub mod tasks;
 pub mod test_waiting;
+pub mod version;
 pub mod waiting;
 
 /// The hidden subcommand that execs an Envoy which is killed when its guard exits.

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use gateway_api::duration;
 
@@ -82,6 +83,9 @@ pub struct InstallFlags {
     /// Container image of the agent [default: the image for the plugin's version]
     #[arg(long, value_name = "IMAGE")]
     pub image: Option<String>,
+    /// Secret with the registry's credentials for that image, which proxies run too. Can be repeated
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = NonEmptyStringValueParser::new())]
+    pub image_pull_secret: Vec<String>,
 
     /// Number of agent replicas. One is the leader, and all serve xDS [default: 1]
     #[arg(long, value_name = "COUNT")]
@@ -135,6 +139,9 @@ pub struct InstallFlags {
     /// Continue even if objects would fail closed or be partly ignored, or proxies downgraded. Preflight checks list them
     #[arg(long)]
     pub accept_differences: bool,
+    /// Continue even if the API server refuses an object or a pod in the dry run of the preflight checks
+    #[arg(long)]
+    pub ignore_dry_run_errors: bool,
 }
 
 /// How the changes are applied.
@@ -148,7 +155,7 @@ pub struct ApplyFlags {
     #[arg(short, long)]
     pub yes: bool,
 
-    /// How long to wait for the agent to become ready, such as 90s or 5m
+    /// How long to wait for the agent, and for the proxies that an upgrade replaces, such as 90s or 5m
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration::from_flag)]
     pub timeout: Duration,
 

@@ -2,6 +2,7 @@
 //! them, so the plugin does, with the user's permissions.
 
 mod blocks;
+pub(crate) mod control_plane;
 mod denials;
 mod objects;
 mod reading;

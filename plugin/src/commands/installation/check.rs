@@ -5,7 +5,7 @@ use gateway_plugin_input::input::Reader;
 use gateway_proto::v1::{ProxiesRequest, StatusRequest, VersionResponse};
 use gateway_reports::proxies::ProxyList;
 
-use super::install::{InstallMode, PreparedInstall};
+use super::prepared::{InstallMode, PreparedInstall};
 use crate::args::installation::check::Check;
 use crate::args::installation::install::{Channel, InstallFlags};
 use crate::args::output::Format;
@@ -16,9 +16,9 @@ use crate::installation::checks::running::{check_objects, check_standalone};
 use crate::installation::checks::{self, InstallCheck};
 use crate::installation::facts::health::{InstallationHealth, ValueOrReason};
 use crate::installation::gateway_api::{CrdSource, GatewayApiCrds};
-use crate::installation::settings::{self, VERSION};
+use crate::installation::settings;
 use crate::installation::skew::ComponentVersions;
-use crate::installation::version::version;
+use crate::installation::version::{build_order, build_version};
 use crate::offline;
 use crate::render::printer::Printer;
 use crate::render::style::Mark;
@@ -50,13 +50,13 @@ pub fn run(args: &Check, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
 
     let no_differences = checks::Differences::default();
     if subject == CheckSubject::Running && !is_in_cluster(agent)? {
-        return print_checks(&standalone_checks(agent), &no_differences, *output, printer);
+        return print_checks(&standalone_checks(agent, printer), &no_differences, *output, printer);
     }
 
     match inspect_cluster(agent, subject, reader, printer)? {
         Inspection::Done(mut prepared) => {
             let checks = match subject {
-                CheckSubject::Running => health_checks(&mut prepared, agent),
+                CheckSubject::Running => health_checks(&mut prepared, agent, printer),
                 CheckSubject::Install | CheckSubject::Upgrade => prepared.checks(),
             };
             let exit = print_checks(&checks, &prepared.facts.differences, *output, printer)?;
@@ -93,11 +93,15 @@ enum Inspection {
 
 /// Fails unless `wanted` is the version of this plugin, the only one whose objects it can render.
 fn require_own_version(wanted: &str) -> Result<(), Failure> {
-    if version(wanted) == version(VERSION) {
+    let own = build_version();
+    if [own, env!("CARGO_PKG_VERSION")]
+        .map(build_order)
+        .contains(&build_order(wanted))
+    {
         return Ok(());
     }
     let message = format!("only kubectl-gateway {wanted} can check an upgrade to that version");
-    let hint = format!("this plugin is {VERSION}: install the other version and run the same command");
+    let hint = format!("this plugin is v{own}: install the other version and run the same command");
     Err(Failure::new(Exit::Undetermined, message).hint(hint))
 }
 
@@ -150,17 +154,17 @@ fn inspect_cluster(
 }
 
 /// The checks of an agent outside a cluster, or of a support bundle.
-fn standalone_checks(agent: &AgentFlags) -> Vec<InstallCheck> {
+fn standalone_checks(agent: &AgentFlags, printer: &mut Printer<'_>) -> Vec<InstallCheck> {
     let (version, proxies) = query_agent(agent);
     let mut checks = check_standalone(&version, &proxies);
     if version.is_ok() {
-        checks.extend(object_checks(agent));
+        checks.extend(object_checks(agent, printer));
     }
     checks
 }
 
 /// The checks of an installation in a cluster. The agent's responses are first added to the facts of `prepared`.
-fn health_checks(prepared: &mut PreparedInstall, agent: &AgentFlags) -> Vec<InstallCheck> {
+fn health_checks(prepared: &mut PreparedInstall, agent: &AgentFlags, printer: &mut Printer<'_>) -> Vec<InstallCheck> {
     let (version, proxies) = query_agent(agent);
     let agent_responds = version.is_ok();
     if let Some(running) = &mut prepared.facts.running {
@@ -169,15 +173,17 @@ fn health_checks(prepared: &mut PreparedInstall, agent: &AgentFlags) -> Vec<Inst
     }
 
     let mut checks = prepared.health();
+    checks.extend(checks::reachability::check(&prepared.facts, agent));
     if agent_responds {
-        checks.extend(object_checks(agent));
+        checks.extend(object_checks(agent, printer));
     }
     checks
 }
 
 /// The checks for the objects that `status` finds a problem with.
-fn object_checks(agent: &AgentFlags) -> Vec<InstallCheck> {
-    let list = QueryClient::new(agent).and_then(|client| client.status(StatusRequest::default()));
+fn object_checks(agent: &AgentFlags, printer: &mut Printer<'_>) -> Vec<InstallCheck> {
+    let client = QueryClient::new(agent).and_then(|client| client.or_cluster_if_installed(agent, None, printer));
+    let list = client.and_then(|client| client.status(StatusRequest::default()));
     check_objects(
         &list
             .map(|status| status.list.items)

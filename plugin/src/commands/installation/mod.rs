@@ -2,5 +2,6 @@
 
 pub mod check;
 pub mod install;
+mod prepared;
 pub mod uninstall;
 pub mod upgrade;

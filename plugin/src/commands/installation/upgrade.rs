@@ -5,11 +5,11 @@ use gateway_install::{InstallKind, NAME};
 use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use gateway_plugin_input::input::Reader;
 
-use super::install::{InstallMode, PreparedInstall};
+use super::prepared::{InstallMode, PreparedInstall};
 use crate::args::installation::install::{ApplyFlags, DryRun, Upgrade};
 use crate::cluster::{self, Cluster};
 use crate::installation::gateway_api::{CrdSource, GatewayApiCrds};
-use crate::installation::{documents, live, objects, prompt, settings};
+use crate::installation::{documents, live, objects, prompt, settings, waiting};
 use crate::render::printer::Printer;
 
 /// Upgrades the agent.
@@ -76,6 +76,10 @@ async fn check_and_upgrade(
     }
 
     prepared.apply(cluster, doing, printer).await?;
+    // An agent that stays as it is changes no proxy.
+    if has_changes && let Some(forecast) = &prepared.environment.rollout {
+        waiting::proxies::follow(cluster, &forecast.replaced, doing.timeout, printer).await?;
+    }
     printer.note(if has_changes {
         "The agent is up to date and ready."
     } else {

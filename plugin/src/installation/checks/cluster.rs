@@ -30,7 +30,7 @@ pub(super) fn namespaces(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<In
                 let create = ShellCommand::new("kubectl create namespace").argument(name);
                 checks.push(InstallCheck::failed(
                     format!("namespace {name} doesn't exist, and the agent needs RBAC permissions in it"),
-                    format!("create it first ({create}), or remove it from --watch-namespaces"),
+                    format!("create it first ({create}), or remove it from --watch-namespaces and networkPolicy.proxyNamespaces"),
                 ));
             }
             NamespaceProblem::Terminating => {

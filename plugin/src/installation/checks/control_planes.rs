@@ -7,7 +7,7 @@ use super::{InstallCheck, InstallPlan, managers};
 use crate::installation::facts::manager::AgentManager;
 use crate::installation::facts::{ClusterState, ControlPlane};
 use crate::installation::objects::{has_api_port, image_name_and_tag, is_from_helm_chart};
-use crate::installation::version::{Version, version};
+use crate::installation::version::{Version, build_order, share_release, version};
 
 /// The labels in the selector of the agent's Deployment.
 const SELECTOR_LABELS: [&str; 3] = ["control-plane", "app.kubernetes.io/name", "app.kubernetes.io/instance"];
@@ -150,8 +150,8 @@ fn check_accepted_classes(facts: &ClusterState, name: &str) -> InstallCheck {
 /// Compares the version of an agent that already runs in our namespace with the plugin's.
 fn check_installed_agent(plane: &ControlPlane, facts: &ClusterState, plan: &InstallPlan<'_>) -> InstallCheck {
     let label = plane.version.as_deref().unwrap_or(UNKNOWN_VERSION);
-    let installed = version(label);
-    let wanted = version(&plan.options.version);
+    let installed = build_order(label);
+    let wanted = build_order(&plan.options.version);
     if installed > wanted {
         InstallCheck::failed(
             format!(
@@ -160,7 +160,7 @@ fn check_installed_agent(plane: &ControlPlane, facts: &ClusterState, plan: &Inst
             ),
             "use the kubectl-gateway of that version",
         )
-    } else if installed < wanted && !plan.upgrade {
+    } else if installed < wanted && !plan.upgrade && !share_release(label, &plan.options.version) {
         let fix = match managers::agent_manager(facts, plan) {
             AgentManager::Plugin => "kubectl gateway upgrade".to_owned(),
             other => other.upgrade(),

@@ -9,7 +9,7 @@ use gateway_install::{InstallKind, InstallObject, MANAGER};
 
 use super::{InstallCheck, InstallPlan, managers};
 use crate::installation::facts::{ClusterState, InstalledCrd};
-use crate::installation::version::version;
+use crate::installation::version::build_order;
 
 /// Installed CRDs by name.
 type CrdsByName<'f> = BTreeMap<&'f str, &'f InstalledCrd>;
@@ -59,7 +59,7 @@ fn check_newer_than_plugin(installed: &CrdsByName<'_>, plan: &InstallPlan<'_>) -
     for (name, crd) in installed {
         if is_ours(crd)
             && let Some(crd_version) = &crd.version
-            && version(crd_version) > version(&plan.options.version)
+            && build_order(crd_version) > build_order(&plan.options.version)
         {
             return Some(InstallCheck::failed(
                 format!("CRD {name} has version {crd_version}, newer than the plugin"),

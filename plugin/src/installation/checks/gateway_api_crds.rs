@@ -6,7 +6,8 @@ use gateway_api::kinds::{GATEWAY_API, ObjectKind};
 
 use super::{InstallCheck, InstallPlan, managers};
 use crate::args::installation::install::Channel;
-use crate::installation::facts::{ClusterState, InstalledCrd, SAFE_UPGRADES};
+use crate::installation::facts::crd_owner::{CrdOwner, SAFE_UPGRADES};
+use crate::installation::facts::{ClusterState, InstalledCrd};
 use crate::installation::gateway_api::{GatewayApiCrds, OLDEST_COMPLETE_VERSION};
 use crate::installation::version::{Version, version};
 
@@ -38,14 +39,28 @@ pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
             } else {
                 format!("--gateway-api-crds={url}")
             };
-            return vec![check_kept(&installed, &apply)];
+            let mut checks = vec![check_kept(&installed, &apply, facts.gateway_api_owner)];
+            checks.extend(check_blocked_owner(&installed, facts));
+            return checks;
         }
         return vec![InstallCheck::failed(
             "Gateway API is not installed, and --gateway-api-crds=none skips it",
             "remove the flag, or install the Gateway API CRDs first",
         )];
     }
-    if facts.safe_upgrades && bundle.channel() == Some(Channel::Experimental) {
+    let is_rejected = facts.safe_upgrades && bundle.channel() == Some(Channel::Experimental);
+    if let Some(owner) = facts.gateway_api_owner {
+        let text = format!("{}, and can refuse or revert their replacement", owner.statement());
+        let fix = "remove --gateway-api-crds to keep the installed ones";
+        let mut checks = check_replaced(&installed, bundle);
+        checks.push(if is_rejected {
+            InstallCheck::failed(text, fix)
+        } else {
+            InstallCheck::warning(text, fix)
+        });
+        return checks;
+    }
+    if is_rejected {
         return vec![rejected_by_safe_upgrades(bundle)];
     }
     if is_installed {
@@ -77,13 +92,34 @@ fn rejected_by_safe_upgrades(bundle: &GatewayApiCrds) -> InstallCheck {
     )
 }
 
+/// Warns if the Gateway API's admission policy, which rejects releases before 1.5, blocks the platform's updates.
+fn check_blocked_owner(installed: &CrdsByPlural<'_>, facts: &ClusterState) -> Option<InstallCheck> {
+    let owner = facts.gateway_api_owner?;
+    if !facts.safe_upgrades || *versions(installed).first()? >= Version(1, 5, 0, false) {
+        return None;
+    }
+    Some(InstallCheck::warning(
+        format!(
+            "{}, but the admission policy {SAFE_UPGRADES} rejects updates of their version",
+            owner.statement()
+        ),
+        format!("kubectl delete validatingadmissionpolicies,validatingadmissionpolicybindings {SAFE_UPGRADES}"),
+    ))
+}
+
 /// Checks installed CRDs that will be kept. `apply` is the flag or command that replaces them.
-fn check_kept(installed: &CrdsByPlural<'_>, apply: &str) -> InstallCheck {
+fn check_kept(installed: &CrdsByPlural<'_>, apply: &str, owner: Option<CrdOwner>) -> InstallCheck {
     let description = describe_installed(installed);
     if let Some(missing) = NEEDED.iter().find(|plural| !installed.contains_key(**plural)) {
         return InstallCheck::failed(
             format!("{description}, but without {missing}.{GATEWAY_API}"),
-            format!("install all its CRDs: {apply}"),
+            match owner {
+                Some(owner) => format!(
+                    "{}; enable the Gateway API in the platform's settings",
+                    owner.statement()
+                ),
+                None => format!("install all its CRDs: {apply}"),
+            },
         );
     }
 
@@ -93,7 +129,10 @@ fn check_kept(installed: &CrdsByPlural<'_>, apply: &str) -> InstallCheck {
             "its CRDs have no valid version annotation and will be kept",
         );
     };
-    let upgrade = format!("it will be kept; to upgrade it: {apply}");
+    let upgrade = match owner {
+        Some(owner) => owner.instead_of_upgrade(),
+        None => format!("it will be kept; to upgrade it: {apply}"),
+    };
     let missing = missing_kinds(installed);
     if !missing.is_empty() {
         InstallCheck::warning(format!("{description}, without {}", missing.join(", ")), upgrade)

@@ -4,13 +4,13 @@ use gateway_install::values::Values;
 
 use super::{InstallCheck, InstallPlan};
 use crate::installation::facts::ClusterState;
-use crate::installation::platform::Platform;
+use crate::installation::platform::{Platform, is_gke};
 
 pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let values = &plan.options.values;
     let mut checks = Vec::new();
     checks.extend(check_restrictions(facts.platform, values));
-    if facts.kubernetes_version.contains("-gke") && values.query_groups.is_none() {
+    if is_gke(&facts.kubernetes_version) && values.query_groups.is_none() {
         checks.push(InstallCheck::warning(
             "on GKE, system:authenticated is any Google account: it could connect to the agent, though not read your objects",
             "list the groups that use `kubectl gateway` under `queryGroups` in --values",

@@ -12,6 +12,7 @@ use serde_json::json;
 
 use super::*;
 use crate::args::installation::install::Channel;
+use crate::installation::facts::crd_owner::CrdOwner;
 use crate::installation::facts::health::{InstallationHealth, Leader};
 use crate::installation::facts::permissions::RequiredPermission;
 use crate::installation::facts::{ControlPlane, InstalledClass, InstalledCrd, NamespaceProblem};
@@ -1209,4 +1210,24 @@ fn health_checks_of_a_managed_release_never_advise_the_plugins_upgrade() {
             assert!(!output.contains(plugin_advice), "{output}");
         }
     }
+}
+
+#[test]
+fn older_crds_of_the_platform_get_no_advice_to_upgrade_them() {
+    let facts = ClusterState {
+        definitions: Some(gateway_api("v1.3.0", &ALL[..4])),
+        gateway_api_owner: Some(CrdOwner::OpenShift),
+        safe_upgrades: true,
+        ..empty_cluster()
+    };
+    let output = check_lines(&facts, PlanFlags::default()).join("\n");
+    assert!(
+        output.contains("OpenShift manages these CRDs; the agent serves"),
+        "{output}"
+    );
+    assert!(output.contains("rejects updates of their version"), "{output}");
+    assert!(
+        !output.contains("--gateway-api-crds") && !output.contains("bad:"),
+        "{output}"
+    );
 }

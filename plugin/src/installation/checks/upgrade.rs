@@ -10,6 +10,7 @@ use crate::installation::facts::behavior::BehaviorNotice;
 use crate::installation::facts::{ClusterState, ownership};
 use crate::installation::objects::{is_ours, label};
 use crate::installation::settings::saved_values;
+use crate::installation::version::share_release;
 
 /// How many objects a notice of changed behavior names.
 const MAX_NAMED_OBJECTS: usize = 3;
@@ -35,10 +36,13 @@ pub(super) fn image(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
         && let Some(old_version) = label(deployment, VERSION)
         && old_version != new_version
     {
-        return vec![InstallCheck::failed(
-            format!("image {image} was set for {old_version} and would keep running, labeled as {new_version}"),
-            format!("pass the image for {new_version}: --image"),
-        )];
+        let text = format!("image {image} was set for {old_version} and would keep running, labeled as {new_version}");
+        let fix = format!("pass the image for {new_version}: --image");
+        // The chart in a clone labels every build as the release that it follows.
+        if share_release(old_version, new_version) {
+            return vec![InstallCheck::warning(text, fix)];
+        }
+        return vec![InstallCheck::failed(text, fix)];
     }
     Vec::new()
 }

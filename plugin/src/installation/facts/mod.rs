@@ -20,12 +20,14 @@ use super::live::{Lookup, MAX_CONCURRENT_REQUESTS, none_if_forbidden};
 use super::objects::{Key, annotation, config_text, first_image, is_condition_true, key, label};
 use super::platform::Platform;
 use crate::cluster::Cluster;
+use crate::installation::facts::crd_owner::{CrdOwner, SAFE_UPGRADES};
 use crate::installation::facts::permissions::{
     RequiredPermission, denied, is_allowed, permission, permissions_to_apply, required_permissions,
 };
 
 pub mod authorities;
 pub mod behavior;
+pub mod crd_owner;
 pub mod foreign_objects;
 pub mod health;
 pub mod manager;
@@ -46,6 +48,8 @@ pub struct ClusterState {
     pub may_escalate: bool,
     /// The Gateway API's CRDs and ours, by name; `None` when they may not be listed.
     pub definitions: Option<BTreeMap<String, InstalledCrd>>,
+    /// The part of the platform that manages the Gateway API CRDs, if one does.
+    pub gateway_api_owner: Option<CrdOwner>,
     /// The Envoy Gateway control planes, ours included, in all namespaces; `None` when they may not be listed.
     pub control_planes: Option<Vec<ControlPlane>>,
     /// The existing GatewayClasses.
@@ -92,6 +96,8 @@ pub struct InstalledCrd {
     pub channel: Option<String>,
     /// Its `managed-by` label.
     pub managed_by: Option<String>,
+    /// The owner that its metadata names.
+    pub owner: Option<CrdOwner>,
     /// Our version, if it is ours.
     pub version: Option<String>,
     /// The versions objects are stored in.
@@ -162,12 +168,14 @@ impl ClusterState {
             namespace: None,
         };
 
+        let definitions = definitions(cluster).await?;
         let mut facts = Self {
             kubernetes_version,
             platform,
             denied,
             may_escalate: is_allowed(cluster, &escalate).await?,
-            definitions: definitions(cluster).await?,
+            gateway_api_owner: gateway_api_owner(cluster, definitions.as_ref()).await?,
+            definitions,
             control_planes: control_planes(cluster).await?,
             are_classes_unlisted: classes.is_none(),
             classes: classes.unwrap_or_default(),
@@ -266,6 +274,23 @@ pub async fn definitions(cluster: &Cluster) -> Result<Option<BTreeMap<String, In
     Ok(Some(by_name))
 }
 
+/// The part of the platform that manages the Gateway API CRDs among `definitions`, if one does.
+///
+/// # Errors
+/// When the API server can't be queried.
+pub async fn gateway_api_owner(
+    cluster: &Cluster,
+    definitions: Option<&BTreeMap<String, InstalledCrd>>,
+) -> Result<Option<CrdOwner>, Failure> {
+    // Every release has this CRD, and it is small.
+    let name = format!("gatewayclasses.{GATEWAY_API}");
+    match definitions.and_then(|definitions| definitions.get(&name)) {
+        None => Ok(None),
+        Some(crd) if crd.owner.is_some() => Ok(crd.owner),
+        Some(_) => CrdOwner::from_admission(cluster, &name).await,
+    }
+}
+
 impl InstalledCrd {
     /// Reads a CRD.
     pub fn from_manifest(crd: &Value) -> Self {
@@ -274,6 +299,7 @@ impl InstalledCrd {
             bundle_version: annotation(crd, "gateway.networking.k8s.io/bundle-version").map(str::to_owned),
             channel: annotation(crd, "gateway.networking.k8s.io/channel").map(str::to_owned),
             managed_by: label(crd, MANAGED_BY).map(str::to_owned),
+            owner: CrdOwner::from_metadata(crd),
             version: label(crd, VERSION).map(str::to_owned),
             stored_versions: stored_versions.map(str::to_owned).collect(),
         }
@@ -419,10 +445,7 @@ fn unneeded(marked: &[(InstallKind, Value)], namespace: &str, objects: &[Install
     installed
 }
 
-/// The policy that comes with the Gateway API since 1.5.
-pub const SAFE_UPGRADES: &str = "safe-upgrades.gateway.networking.k8s.io";
-
-/// Whether that policy is known to be in force. If it is hidden from the user, its own rejection names it.
+/// Whether the Gateway API's admission policy is known to be in force. If it is hidden from the user, its own rejection names it.
 async fn safe_upgrades(cluster: &Cluster) -> Result<bool, Failure> {
     let kind = InstallKind::ValidatingAdmissionPolicyBinding;
     let answer = live::lookup(cluster, kind, None, SAFE_UPGRADES).await?;

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use gateway_api::envoy_gateway::EnvoyGateway;
 use gateway_documents::pointer::optional_string_at;
 use gateway_install::configuration::ConfigFile;
-use gateway_install::{CONFIG_MAP, INSTANCE, InstallKind, MANAGED_BY, MANAGER, NAME};
+use gateway_install::{CONFIG_MAP, CONTROL_PLANE_ANNOTATION, INSTANCE, InstallKind, MANAGED_BY, MANAGER, NAME};
 use gateway_plugin_input::exit::Failure;
 use serde_json::Value;
 
 use crate::cluster::Cluster;
 use crate::installation::live;
 use crate::installation::objects::{
-    CONTROL_PLANE_SELECTOR, KINDS, Key, config_text, is_from_helm_chart, key_of, label,
+    CONTROL_PLANE_SELECTOR, KINDS, Key, annotation, config_text, is_from_helm_chart, key_of, label,
 };
 use crate::installation::settings::PreviousInstall;
 
@@ -26,14 +26,15 @@ pub async fn managed_by_plugin(cluster: &Cluster) -> Result<Vec<(InstallKind, Va
     managed_by(cluster, MANAGER).await
 }
 
-/// The hooks of the agent's Helm chart, which `helm uninstall` leaves behind.
+/// The hooks and NetworkPolicies of the agent's Helm chart, which `helm uninstall` leaves behind.
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses.
 pub async fn helm_hooks(cluster: &Cluster) -> Result<Vec<(InstallKind, Value)>, Failure> {
     let mut found = managed_by(cluster, "Helm").await?;
-    found.retain(|(_, value)| {
-        is_from_helm_chart(value) && value.pointer("/metadata/annotations/helm.sh~1hook").is_some()
+    found.retain(|(kind, value)| {
+        is_from_helm_chart(value)
+            && (*kind == InstallKind::NetworkPolicy || annotation(value, "helm.sh/hook").is_some())
     });
     Ok(found)
 }
@@ -43,7 +44,10 @@ async fn managed_by(cluster: &Cluster, tool: &str) -> Result<Vec<(InstallKind, V
     let mut found = Vec::new();
     for &kind in KINDS {
         // Few installations have these kinds, so the user needs no permission to list them.
-        let is_optional = matches!(kind, InstallKind::PodMonitor | InstallKind::HorizontalPodAutoscaler);
+        let is_optional = matches!(
+            kind,
+            InstallKind::PodMonitor | InstallKind::NetworkPolicy | InstallKind::HorizontalPodAutoscaler
+        );
         match live::list(cluster, kind, &selector).await {
             Ok(objects) => found.extend(objects.into_iter().map(|object| (kind, object))),
             Err(failure) if is_optional && failure.is_forbidden() => {}
@@ -129,6 +133,7 @@ fn control_plane_namespace(kind: InstallKind, object: &Value) -> Option<&str> {
         InstallKind::RoleBinding | InstallKind::ClusterRoleBinding => {
             optional_string_at(object, "/subjects/0/namespace").or(object_namespace)
         }
+        InstallKind::NetworkPolicy => annotation(object, CONTROL_PLANE_ANNOTATION),
         InstallKind::Role | InstallKind::ClusterRole => None,
         _ => object_namespace,
     }

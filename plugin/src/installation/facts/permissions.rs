@@ -60,7 +60,11 @@ pub(super) fn permissions_to_apply(objects: &[InstallObject]) -> BTreeSet<Requir
     required
 }
 
-pub(super) fn permission(verb: &'static str, kind: InstallKind, namespace: Option<&str>) -> RequiredPermission {
+pub(in crate::installation) fn permission(
+    verb: &'static str,
+    kind: InstallKind,
+    namespace: Option<&str>,
+) -> RequiredPermission {
     RequiredPermission {
         verb,
         group: kind.group(),
@@ -88,7 +92,10 @@ pub(super) async fn denied(
 }
 
 /// Asks the API server whether the user has `permission`.
-pub(super) async fn is_allowed(cluster: &Cluster, permission: &RequiredPermission) -> Result<bool, Failure> {
+pub(in crate::installation) async fn is_allowed(
+    cluster: &Cluster,
+    permission: &RequiredPermission,
+) -> Result<bool, Failure> {
     let RequiredPermission {
         verb,
         group,

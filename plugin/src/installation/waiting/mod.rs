@@ -22,6 +22,7 @@ use crate::installation::waiting::rollout::RolloutProgress;
 use crate::render::printer::Printer;
 
 pub mod progress;
+pub(crate) mod proxies;
 pub mod rollout;
 
 /// The polling interval.
@@ -197,6 +198,13 @@ fn confirmed(progress: RolloutProgress, was_ready: &Cell<bool>, is_last_poll: bo
 /// The failure of a wait for `pods`. If they can't pull an unreleased default image, the hints say how to build one.
 fn timed_out(message: String, pods: &[Pod]) -> Failure {
     let failure = Failure::new(Exit::TimedOut, message);
+    let mut images = pods
+        .iter()
+        .filter_map(|pod| pod.spec.as_ref()?.containers.first()?.image.as_deref());
+    if images.any(|image| image != DEFAULT_IMAGE && rollout::cannot_pull(pods, image)) {
+        return failure
+            .hint("if the registry needs credentials, create a pull Secret and pass it: --image-pull-secret NAME");
+    }
     if RELEASED_IMAGE.is_some() || !rollout::cannot_pull(pods, DEFAULT_IMAGE) {
         return failure;
     }

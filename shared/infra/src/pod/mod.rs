@@ -3,6 +3,7 @@
 pub(super) mod arguments;
 pub(super) mod container;
 pub(super) mod envoy_container;
+pub(super) mod pull_secrets;
 pub(super) mod shutdown_container;
 pub(super) mod tuning;
 pub(super) mod volumes;

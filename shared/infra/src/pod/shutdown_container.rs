@@ -8,6 +8,7 @@ use k8s_openapi::api::core::v1::{
 
 use crate::fleet::FleetSpec;
 use crate::pod::container::{environment, probe, requests};
+use crate::pod::pull_secrets::repository;
 
 /// The port the shutdown manager listens on.
 pub(super) const PORT: u16 = 19002;
@@ -122,12 +123,7 @@ fn commands(image: &str, configured: &ShutdownConfig) -> Commands {
 
 /// Whether an image is Envoy Gateway's, in any registry.
 fn is_envoy_gateway_image(image: &str) -> bool {
-    let name = image.split('@').next().unwrap_or_default();
-    let repository = match name.rsplit_once(':') {
-        Some((repository, tag)) if !tag.contains('/') => repository,
-        _ => name,
-    };
-    let mut segments = repository.rsplit('/');
+    let mut segments = repository(image).rsplit('/');
     matches!(segments.next(), Some("gateway" | "gateway-dev")) && segments.next() == Some("envoyproxy")
 }
 

@@ -226,9 +226,39 @@ impl PodReader<'_> {
         };
         ContainerFailure {
             reason: FailureReason::ImagePull,
-            cause: format!("pod {} can't pull the image {} ({reason})", self.name, container.image),
+            cause: format!(
+                "pod {} can't pull the image {} ({reason}){}",
+                self.name,
+                container.image,
+                self.pull_secret_note(container)
+            ),
             message: message.map(str::to_owned),
             envoy_fields: &["container.image", "container.imageRepository", "pod.imagePullSecrets"],
+        }
+    }
+
+    /// Which pull Secrets the pod depends on. The kubelet skips a missing one without saying so in the pod's status.
+    fn pull_secret_note(&self, container: &UnreadyContainer<'_>) -> String {
+        let references = self
+            .pod
+            .spec
+            .as_ref()
+            .and_then(|spec| spec.image_pull_secrets.as_deref());
+        let names: Vec<&str> = references
+            .unwrap_or_default()
+            .iter()
+            .map(|secret| secret.name.as_str())
+            .collect();
+        if !names.is_empty() {
+            let namespace = self.pod.metadata.namespace.as_deref().unwrap_or_default();
+            format!(
+                "; its pull Secret {} must exist in namespace {namespace}",
+                names.join(", ")
+            )
+        } else if container.name == "shutdown-manager" {
+            "; it has no pull Secret, which the installation's value imagePullSecrets sets".to_owned()
+        } else {
+            String::new()
         }
     }
 

@@ -555,3 +555,14 @@ fn every_pull_error_of_the_kubelet_is_an_image_pull_reason() {
         assert_eq!(pod_readiness(&pod).unready_containers[0].reason, expected);
     }
 }
+
+#[test]
+fn failed_pull_of_the_agents_image_names_the_pull_secret_or_its_absence() {
+    let mut failing = pod("new", waiting("shutdown-manager", "ErrImagePull", ""));
+    let cause = |pod: &Pod| pod_failure(pod, &[], NOW).unwrap().cause;
+    assert!(cause(&failing).contains("it has no pull Secret"));
+
+    failing.metadata.namespace = Some("shop".to_owned());
+    failing.spec.as_mut().unwrap().image_pull_secrets = serde_json::from_value(json!([{"name": "login"}])).unwrap();
+    assert!(cause(&failing).ends_with("its pull Secret login must exist in namespace shop"));
+}

@@ -47,6 +47,13 @@ podMonitor.enabled: {type: boolean, default: false}
 podMonitor.labels: {type: labels}
 podMonitor.interval: {type: string}
 crds.gatewayAPI.enabled: {type: boolean}
+topologyInjector.port: {type: count}
+networkPolicy.enabled: {type: boolean, default: false}
+networkPolicy.proxyNamespaces: {type: strings}
+networkPolicy.agentEgress: {type: objects, default: [{}]}
+networkPolicy.proxyIngress: {type: objects, default: [{}]}
+networkPolicy.proxyEgress: {type: objects, default: [{}]}
+networkPolicy.rateLimitEgress: {type: objects, default: [{}]}
 
 global.imageRegistry: {type: string}
 global.imagePullSecrets: {type: named}

@@ -28,9 +28,9 @@ fn client_role(options: &InstallOptions, name: &str) -> InstallObject {
         "metadata": labels::metadata(options, name),
         "rules": [
             // Access to the agent's API through the API server's service proxy.
-            rule("services/proxy", &format!("{NAME}:api")),
+            rule("services/proxy", &[&format!("{NAME}:api"), &format!("{NAME}:tunnel")]),
             // The CA certificate to verify the agent with.
-            rule("configmaps", AUTHORITY_CONFIG_MAP),
+            rule("configmaps", &[AUTHORITY_CONFIG_MAP]),
         ],
     });
     InstallObject::new(InstallStep::Permissions, InstallKind::Role, role)
@@ -64,6 +64,6 @@ fn client_ca_binding(options: &InstallOptions) -> InstallObject {
     InstallObject::new(InstallStep::Permissions, InstallKind::RoleBinding, binding)
 }
 
-fn rule(resource: &str, name: &str) -> Value {
-    json!({ "apiGroups": [""], "resources": [resource], "resourceNames": [name], "verbs": ["get"] })
+fn rule(resource: &str, names: &[&str]) -> Value {
+    json!({ "apiGroups": [""], "resources": [resource], "resourceNames": names, "verbs": ["get"] })
 }

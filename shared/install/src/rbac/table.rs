@@ -256,7 +256,7 @@ pub const RBAC_REQUIREMENTS: &[RbacRequirement] = &[
         "admissionregistration.k8s.io",
         &["mutatingwebhookconfigurations"],
         &["get", "update"],
-        "keep the CA bundle of the topology webhook equal to the agent's CA",
+        "keep the CA bundle of the topology webhook equal to the agent's CA, and list the proxies in it",
     )
     .when(RbacCondition::TopologyInjector)
     .with_resource_names(&["envoy-gateway-topology-injector.{namespace}"]),

@@ -165,6 +165,33 @@ fn infra_faults(context: &ExplainContext<'_>, gateway_context: &GatewayContext) 
     problems
 }
 
+/// A warning for each field in the patches of the Gateway's EnvoyProxy that doesn't reach the proxies' objects.
+fn dropped_patch_fields(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Problem> {
+    let Some(proxy) = &gateway_context.envoy_proxy else {
+        return Vec::new();
+    };
+    // A remote provider gets the patches as they are written.
+    if context.outcome.config.infra_remotely_managed {
+        return Vec::new();
+    }
+    let object = context.outcome.resources.envoy_proxies().get(&proxy.key());
+
+    let mut problems = Vec::new();
+    for path in infra::dropped_patch_fields(&proxy.spec) {
+        let cause = format!("{path} of the EnvoyProxy has no effect: this version doesn't know the Kubernetes field");
+        // The field may come from the class's EnvoyProxy, or from the configuration file.
+        let problem = if object.is_some_and(|object| infra::dropped_patch_fields(&object.spec).contains(&path)) {
+            catalogue::NO_EFFECT_YET
+                .problem(context.subject("EnvoyProxy", &proxy.key()), cause)
+                .at(path)
+        } else {
+            catalogue::NO_EFFECT_YET.problem(context.subject("Gateway", &gateway_context.gateway.key()), cause)
+        };
+        problems.push(problem.fix("correct the field's name or position, or upgrade the agent"));
+    }
+    problems
+}
+
 /// The problem for a bootstrap that leaves the cookies of the fleet's OIDC routes on AES-CBC.
 fn weak_oidc_cookies(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Option<Problem> {
     let translation = &context.outcome.translation;
@@ -282,6 +309,7 @@ fn ir_problems(context: &ExplainContext<'_>, gateway_context: &GatewayContext, p
         problems.extend(infra_faults(context, gateway_context));
         problems.extend(extensions::envoy_proxy_problems(context, gateway_context));
         problems.extend(weak_oidc_cookies(context, gateway_context));
+        problems.extend(dropped_patch_fields(context, gateway_context));
     }
     // A field of the Gateway as a whole is reported by each of its listeners.
     problems.dedup();

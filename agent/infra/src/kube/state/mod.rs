@@ -20,6 +20,7 @@ use super::fleet_status::{self, Nodes, Unfinished};
 use super::kinds::InfraObjectId;
 use super::live_objects::{LiveObject, LiveObjects};
 use super::watches::{WatchChange, WatchEvent, WatchId};
+use crate::webhook_scope::{has_default_name, pod_name_pattern};
 
 #[cfg(test)]
 pub(super) mod tests;
@@ -74,6 +75,8 @@ struct FleetState {
     borrowed: Option<(InfraObjectId, Instant)>,
     /// Whether its actions are being executed.
     busy: bool,
+    /// Whether its latest actions were those that delete it.
+    is_deleting: bool,
     backoff: Backoff,
     /// The earliest time for a retry.
     not_before: Option<Instant>,
@@ -136,6 +139,7 @@ impl Default for FleetState {
             applied: BTreeMap::new(),
             borrowed: None,
             busy: false,
+            is_deleting: false,
             backoff: Backoff::new(RETRY.0, RETRY.1),
             not_before: None,
             requeue_at: None,
@@ -292,6 +296,10 @@ impl ReconcilerState {
             }
 
             let is_new = !state.is_desired();
+            if is_new {
+                // Why it couldn't be deleted no longer matters.
+                state.failure = None;
+            }
             state.made_from = Some(inputs);
             state.was_desired = true;
             state.is_foreign = false;
@@ -430,6 +438,7 @@ impl ReconcilerState {
 
         if !actions.is_empty() {
             state.busy = true;
+            state.is_deleting = !state.is_desired();
             return actions;
         }
 
@@ -573,7 +582,10 @@ impl ReconcilerState {
             .made_from
             .as_ref()
             .and_then(|inputs| inputs.fleet.infra.proxy.as_ref());
-        let failure = failure.map(|failure| failure.describe(rendered));
+        let is_obsolete = state.is_deleting && state.is_desired();
+        let failure = failure
+            .filter(|_| !is_obsolete)
+            .map(|failure| failure.describe(rendered));
         match &failure {
             None => state.reset_backoff(),
             Some(message) => {
@@ -708,6 +720,20 @@ impl ReconcilerState {
         let mut workloads = fleet_status::unfinished(&self.store, &self.claims);
         workloads.retain(|key, _| self.fleets.get(key).is_some_and(FleetState::is_desired));
         workloads
+    }
+
+    /// The patterns for the pods of the desired and the running workloads, except those that the installed webhook
+    /// already matches. `None` before the first translation.
+    pub(super) fn custom_pod_names(&self) -> Option<BTreeSet<String>> {
+        self.translation.as_ref()?;
+        let running = self.store.iter().map(|(id, _)| id);
+        let mut patterns = BTreeSet::new();
+        for id in self.claims.keys().chain(running) {
+            if self.render_context.gateway_namespace_mode || !has_default_name(id.kind, &id.name) {
+                patterns.extend(pod_name_pattern(id.kind, &id.namespace, &id.name));
+            }
+        }
+        Some(patterns)
     }
 
     /// The errors of the desired fleets whose last actions failed.

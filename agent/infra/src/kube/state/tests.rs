@@ -56,6 +56,7 @@ struct World {
 impl World {
     fn new() -> Self {
         let render_context = RenderContext {
+            pull_secrets: Vec::new(),
             settings: settings(),
             gateway_namespace_mode: false,
         };
@@ -318,6 +319,30 @@ fn failed_reconcile_is_reported_and_retried_after_backoff() {
 }
 
 #[test]
+fn refused_deletion_is_no_failure_of_a_gateway_that_was_created_again() {
+    for is_recreated_first in [false, true] {
+        let mut world = running();
+        world.translated(vec![class()], true);
+        let (fleet, _) = world.next().remove(0);
+        let refusal = ReconcileResult {
+            fleet,
+            done: Vec::new(),
+            failure: Some("its owner still exists".to_owned().into()),
+        };
+        let recreated = vec![class(), gateway(json!([]))];
+        if is_recreated_first {
+            world.translated(recreated, true);
+            world.state.done(refusal, world.now);
+        } else {
+            world.state.done(refusal, world.now);
+            world.translated(recreated, true);
+        }
+        assert!(world.state.failures().is_empty(), "{is_recreated_first}");
+        assert_eq!(world.state.problem("n/g"), None);
+    }
+}
+
+#[test]
 fn regaining_leadership_reapplies_all_objects() {
     let mut world = running();
     world.state.on_leadership();
@@ -531,6 +556,7 @@ fn failing_namespace_watch_does_not_block_other_namespaces() {
         ..settings()
     };
     let render_context = RenderContext {
+        pull_secrets: Vec::new(),
         settings,
         gateway_namespace_mode: true,
     };

@@ -23,6 +23,15 @@ a release of Envoy Gateway's chart has one, which an upgrade would otherwise del
 {{- with regexFind "^v[0-9]+[.][0-9]+" $installed -}}
   {{- if ne . (regexFind "^v[0-9]+[.][0-9]+" $.Chart.AppVersion) }}{{ $packaged = dict }}{{ end -}}
 {{- end -}}
+{{- /* It would also block a platform that manages the CRDs. Without a cluster, their owner and version are unknown. */ -}}
+{{- $isPlatform := or
+  (dig "metadata" "labels" "addonmanager.kubernetes.io/mode" "" $gateways)
+  (.Capabilities.APIVersions.Has "security.openshift.io/v1")
+  (contains "-gke." .Capabilities.KubeVersion.Version)
+-}}
+{{- if and (or $isPlatform (not (lookup "v1" "Namespace" "" "kube-system"))) (not (.Values.safeUpgradePolicy).enabled) -}}
+  {{- $packaged = dict -}}
+{{- end -}}
 {{- range $kind := list "ValidatingAdmissionPolicy" "ValidatingAdmissionPolicyBinding" -}}
   {{- $object := get $packaged $kind -}}
   {{- with lookup "admissionregistration.k8s.io/v1" $kind "" $name -}}

@@ -1,6 +1,9 @@
 //! `gateway-install`, with the earlier names of renamed items.
 
+mod released;
+
 pub use gateway_install::*;
+pub use released::{InstallKind, InstallObject, format_counts, manifests, render, summary};
 
 #[doc(hidden)]
 pub use crate::install as aliases;
@@ -46,6 +49,8 @@ pub mod chart {
 
 pub mod object {
     pub use gateway_install::object::*;
+
+    pub use super::released::{InstallKind, InstallObject};
 
     #[deprecated]
     #[doc(hidden)]
