@@ -19,8 +19,19 @@ const EVENT_LIFETIME: i64 = 20 * 60;
 /// The sources of Events about endpoints. They warn about conflicts that their next attempt resolves.
 const ENDPOINT_CONTROLLERS: [&str; 2] = ["endpoint-controller", "endpoint-slice-controller"];
 
-/// The Normal Event that Kubernetes' service controller emits before each attempt, so it shows no success.
-const ATTEMPT_REASON: &str = "EnsuringLoadBalancer";
+/// The reasons of Warnings that report no failure. MetalLB still obeys an annotation that it calls deprecated.
+const ADVICE_REASONS: [&str; 1] = ["deprecatedAnnotation"];
+
+/// The reasons of the Normal Events that end a whole sync: those of Kubernetes' service controller, AWS, GKE and MetalLB.
+/// Their other Normal Events announce an attempt, or a change of the Service or the nodes.
+const SUCCESS_REASONS: [&str; 6] = [
+    "EnsuredLoadBalancer",
+    "DeletedLoadBalancer",
+    "SuccessfullyReconciled",
+    "SyncLoadBalancerSuccessful",
+    "IPAllocated",
+    "nodeAssigned",
+];
 
 /// For more Services than this, all EndpointSlices of their namespace are listed.
 const MAX_NAMES_IN_SELECTOR: usize = 50;
@@ -49,7 +60,7 @@ pub struct ProxyService {
     pub foreign_endpoints: Vec<ForeignEndpoint>,
     /// The only client addresses that its load balancer admits; empty for all.
     pub source_ranges: Vec<String>,
-    /// The annotation with which its load balancer sends a PROXY protocol header.
+    /// The annotation with which its load balancer sends a PROXY protocol header at every TCP port.
     pub proxy_header_annotation: Option<&'static str>,
     /// Whether it sends traffic only to the pods' IPv6 addresses.
     pub is_ipv6_only: bool,
@@ -77,7 +88,9 @@ pub struct ProxyServicePort {
     pub protocol: String,
     /// The port of the nodes that clients connect to instead, if the Service has the type NodePort.
     pub node_port: Option<i64>,
-    /// The annotation with which the load balancer terminates TLS at this port, and forwards plaintext.
+    /// The annotation with which the load balancer terminates TLS at this port, and forwards plaintext. Without one,
+    /// that with which it sends a PROXY protocol header here, but not at every port. [`Self::tls_termination`] and
+    /// [`ProxyService::proxy_header_at`] tell them apart.
     pub tls_annotation: Option<&'static str>,
     /// Where it leads.
     pub target: PortTarget,
@@ -141,7 +154,20 @@ impl ServiceState {
     }
 }
 
+impl ProxyServicePort {
+    /// The annotation with which the load balancer terminates TLS at this port, and forwards plaintext.
+    pub fn tls_termination(&self) -> Option<&'static str> {
+        self.tls_annotation.filter(|name| *name == annotations::AWS_CERTIFICATE)
+    }
+}
+
 impl ProxyService {
+    /// The annotation with which the load balancer sends a PROXY protocol header at `port`.
+    pub fn proxy_header_at(&self, port: &ProxyServicePort) -> Option<&'static str> {
+        let of_port = port.tls_annotation.filter(|_| port.tls_termination().is_none());
+        self.proxy_header_annotation.or(of_port)
+    }
+
     fn read(service: &Value, objects: &ServiceObjects<'_>) -> Self {
         let ServiceObjects {
             services: _,
@@ -156,12 +182,15 @@ impl ProxyService {
         let is_node_port = string_at(service, "/spec/type") == "NodePort";
         let own_slices: Vec<&Value> = slices.iter().filter(|slice| service_of(slice) == &*key.name).collect();
         let mut endpoints = own_slices.iter().flat_map(|slice| items_at(slice, "/endpoints"));
-        let ranges = items_at(service, "/spec/loadBalancerSourceRanges").iter();
+        let proxy_header_annotation = proxy_header_at_all_ports(service);
 
         let mut ports = Vec::new();
         for port in items_at(service, "/spec/ports") {
             if let Some(number) = port.get("port").and_then(Value::as_i64) {
                 let protocol = protocol_of(port);
+                let termination = annotations::tls_termination(service, string_at(port, "/name"), number);
+                let own_header =
+                    annotations::proxy_header(service, number).filter(|_| proxy_header_annotation.is_none());
                 ports.push(ProxyServicePort {
                     port: number,
                     protocol: protocol.to_owned(),
@@ -170,7 +199,7 @@ impl ProxyService {
                     } else {
                         None
                     },
-                    tls_annotation: annotations::tls_termination(service, string_at(port, "/name"), number),
+                    tls_annotation: termination.or(own_header),
                     target: target_of(port, number, pods),
                     error: load_balancer_error(ingress, number, protocol),
                 });
@@ -181,8 +210,8 @@ impl ProxyService {
             ports,
             has_ready_endpoint: endpoints.any(is_ready),
             foreign_endpoints: foreign_endpoints(&own_slices, pods),
-            source_ranges: ranges.filter_map(Value::as_str).map(str::to_owned).collect(),
-            proxy_header_annotation: annotations::proxy_header(service),
+            source_ranges: annotations::source_ranges(service),
+            proxy_header_annotation,
             is_ipv6_only: matches!(items_at(service, "/spec/ipFamilies"), [family] if family == "IPv6"),
             awaits_load_balancer: string_at(service, "/spec/type") == "LoadBalancer" && ingress.is_empty(),
             warning: match events {
@@ -192,6 +221,16 @@ impl ProxyService {
             key,
         }
     }
+}
+
+fn proxy_header_at_all_ports(service: &Value) -> Option<&'static str> {
+    let mut annotation = None;
+    for port in items_at(service, "/spec/ports") {
+        if protocol_of(port) == "TCP" {
+            annotation = Some(annotations::proxy_header(service, port.get("port")?.as_i64()?)?);
+        }
+    }
+    annotation
 }
 
 /// Where the Service's `port`, which has this `number`, leads in `pods`.
@@ -319,17 +358,15 @@ fn current_warning(uid: &str, events: &[Value], now: i64) -> Option<ServiceWarni
     let version = |event: &Value| string_at(event, "/metadata/resourceVersion").parse::<u64>().ok();
     own.sort_by_key(|event| std::cmp::Reverse((last_seen(event), version(event))));
 
-    let mut succeeded = BTreeSet::new();
+    let mut later: Vec<&Value> = Vec::new();
     for event in own {
         if now.saturating_sub(last_seen(event)) > EVENT_LIFETIME {
             break;
         }
         let reason = string_at(event, "/reason");
         if string_at(event, "/type") != "Warning" {
-            if reason != ATTEMPT_REASON {
-                succeeded.insert(source_of(event));
-            }
-        } else if !succeeded.contains(source_of(event)) {
+            later.push(event);
+        } else if !ADVICE_REASONS.contains(&reason) && !later.iter().any(|normal| resolves(normal, event)) {
             return Some(ServiceWarning {
                 reason: reason.to_owned(),
                 message: string_at(event, "/message").to_owned(),
@@ -337,6 +374,17 @@ fn current_warning(uid: &str, events: &[Value], now: i64) -> Option<ServiceWarni
         }
     }
     None
+}
+
+/// Whether the Event `normal` shows that the failure of the earlier `warning` is over.
+fn resolves(normal: &Value, warning: &Value) -> bool {
+    if source_of(normal) != source_of(warning) {
+        return false;
+    }
+    match (string_at(warning, "/reason"), string_at(normal, "/reason")) {
+        ("UpdateLoadBalancerFailed" | "UnAvailableLoadBalancer", "UpdatedLoadBalancer") => true,
+        (_, reason) => SUCCESS_REASONS.contains(&reason),
+    }
 }
 
 /// The controller that emitted `event`. The two Event APIs have different fields for it.
@@ -451,7 +499,10 @@ mod tests {
         for (other, now, is_current) in [
             (event("cloud", "Normal", "EnsuredLoadBalancer", 90), 200, true),
             (event("cloud", "Normal", "EnsuringLoadBalancer", 110), 200, true),
-            (event("dns", "Normal", "Updated", 110), 200, true),
+            (event("cloud", "Normal", "UpdatedLoadBalancer", 110), 200, true),
+            (event("cloud", "Normal", "ExternalTrafficPolicy", 110), 200, true),
+            (event("cloud", "Warning", "deprecatedAnnotation", 110), 200, true),
+            (event("other", "Normal", "EnsuredLoadBalancer", 110), 200, true),
             (event("cloud", "Normal", "EnsuredLoadBalancer", 110), 200, false),
             (event("cloud", "Normal", "EnsuringLoadBalancer", 110), 2000, false),
         ] {
@@ -461,6 +512,26 @@ mod tests {
         assert_eq!(current_warning("another", &[failed], 200), None);
         let conflict = event("endpoint-controller", "Warning", "FailedToUpdateEndpoint", 100);
         assert_eq!(current_warning("u", &[conflict], 200), None);
+        let advice = event("metallb-controller", "Warning", "deprecatedAnnotation", 100);
+        assert_eq!(current_warning("u", &[advice], 200), None);
+        let of_nodes = [
+            event("cloud", "Warning", "UpdateLoadBalancerFailed", 100),
+            event("cloud", "Normal", "UpdatedLoadBalancer", 110),
+        ];
+        assert_eq!(current_warning("u", &of_nodes, 200), None);
+    }
+
+    #[test]
+    fn proxy_header_for_one_port_is_reported_only_there_and_not_as_tls() {
+        let name = "service.beta.kubernetes.io/aws-load-balancer-proxy-protocol-per-target-group";
+        let spec = json!({"type": "LoadBalancer", "ports": [{"port": 80}, {"port": 443}]});
+        let annotated = json!({"metadata": {"annotations": {name: "443"}}, "spec": spec});
+        let ServiceState::Present(found) = read(&[annotated], &[], &[]) else {
+            panic!("no Service");
+        };
+        let headers = Vec::from_iter(found.ports.iter().map(|port| found.proxy_header_at(port)));
+        assert_eq!(headers, [None, Some(name)]);
+        assert_eq!(found.ports[1].tls_termination(), None);
     }
 
     #[test]

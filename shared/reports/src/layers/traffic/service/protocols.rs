@@ -20,7 +20,7 @@ pub(super) fn problem(
     let mut sockets = index.sockets.values();
     let accepts_header = sockets.any(|socket| socket.port == target && socket.accepts_proxy_header);
 
-    let (annotation, mismatch, fix) = match (service.proxy_header_annotation, port.tls_annotation) {
+    let (annotation, mismatch, fix) = match (service.proxy_header_at(port), port.tls_termination()) {
         (Some(annotation), _) if !accepts_header => (
             annotation,
             "sends a PROXY protocol header, which the listener doesn't expect",
