@@ -3,6 +3,7 @@
 //! proxies connected to it.
 
 mod causes;
+mod recorder;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use gateway_evidence::live::{MaybeKnown, RateLimitFacts};
 use gateway_pipeline::PipelineOutput;
 use gateway_translate::engine::assembly::RouteId;
 use kube::Client;
-use kube::runtime::events::{Event, EventType, Recorder, Reporter};
+use kube::runtime::events::{Event, EventType, Reporter};
 use tokio::sync::watch::Receiver;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
@@ -24,6 +25,7 @@ use tracing::{error, info, warn};
 use crate::evidence::rate_limits::RateLimitStatus;
 use crate::unprotected::UnprotectedRoutes;
 use causes::{EventCause, EventThrottle, PendingEvent};
+use recorder::EventRecorder;
 
 /// How often to check for new problems.
 const PERIOD: Duration = Duration::from_secs(2);
@@ -179,7 +181,7 @@ pub(crate) struct RouteEvent {
 
 /// Writes Events to the API server and the log.
 pub struct Publisher {
-    recorder: Recorder,
+    recorder: EventRecorder,
     /// Whether the last write failed.
     is_failing: bool,
 }
@@ -192,7 +194,7 @@ impl Publisher {
             instance: Some(pod),
         };
         Self {
-            recorder: Recorder::new(client, reporter),
+            recorder: EventRecorder::new(client, reporter),
             is_failing: false,
         }
     }
@@ -271,7 +273,7 @@ impl Publisher {
             action: action.to_owned(),
             secondary: None,
         };
-        let written = self.recorder.publish(&event, &regarding).await;
+        let written = self.recorder.publish(event, regarding).await;
         if let Err(error) = &written
             && !self.is_failing
         {
