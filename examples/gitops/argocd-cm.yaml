@@ -5,6 +5,14 @@ metadata:
   name: argocd-cm
 data:
   resource.customizations.health.gateway.networking.k8s.io_GatewayClass: &health |
+    -- The agent's controllerName.
+    local controller = "gateway.envoyproxy.io/gatewayclass-controller"
+
+    -- Argo CD itself obeys this annotation for the health of an application, but not while a sync waits.
+    if (obj.metadata.annotations or {})["argocd.argoproj.io/ignore-healthcheck"] == "true" then
+      return {status = "Healthy", message = "Not checked, because of the annotation argocd.argoproj.io/ignore-healthcheck"}
+    end
+
     -- The status that each condition has in a healthy object. Other conditions, such as Overridden and Warning, are notes.
     local wanted = {
       Accepted = "True", ResolvedRefs = "True", Programmed = "True", PoliciesEnforced = "True",
@@ -29,13 +37,51 @@ data:
     local waits = {}
     local judged = 0
 
+    -- Some controllers never set observedGeneration.
+    local function isStale(condition)
+      return condition.observedGeneration ~= nil and condition.observedGeneration ~= obj.metadata.generation
+    end
+
     local function isCurrent(entry)
       for _, condition in ipairs(entry.conditions or {}) do
-        if condition.observedGeneration == obj.metadata.generation then
+        if not isStale(condition) then
           return true
         end
       end
       return false
+    end
+
+    local function isForeign(entry)
+      return entry.controllerName ~= nil and entry.controllerName ~= controller
+    end
+
+    -- Whether a listener only lacks the Secret of a certificate. A malformed one has the same reason, so the message decides.
+    -- Argo CD has no string library here, but a text sorts right after its beginning.
+    local function awaitsCertificate(entry)
+      local isAccepted, lacksSecret = false, false
+      for _, condition in ipairs(entry.conditions or {}) do
+        if condition.type == "Accepted" then
+          isAccepted = condition.status == "True"
+        elseif condition.type == "ResolvedRefs" and condition.status == "False" then
+          local message = condition.message or ""
+          for index = 0, 63 do
+            local beginning = "tls.certificateRefs[" .. index .. "]: there is no Secret "
+            lacksSecret = lacksSecret or (message > beginning and message < beginning .. "~")
+          end
+        end
+      end
+      return isAccepted and lacksSecret
+    end
+
+    local function mayPass(condition, entry)
+      if condition.status == "Unknown" or condition.type == "BackendsAvailable" then
+        return true
+      elseif condition.type == "Programmed" then
+        -- A ListenerSet sums up its listeners, which are judged by themselves.
+        local isSummary = entry == status and condition.reason == "ListenersNotValid"
+        return starting[condition.reason] or isSummary or awaitsCertificate(entry)
+      end
+      return condition.type == "ResolvedRefs" and awaitsCertificate(entry)
     end
 
     local function judge(entry, place)
@@ -45,25 +91,28 @@ data:
         return
       end
       for _, condition in ipairs(entry.conditions) do
-        if wanted[condition.type] ~= nil then
+        local isIgnored = isForeign(entry) and (condition.type == "Programmed" or wanted[condition.type] == "False")
+        if wanted[condition.type] ~= nil and not isIgnored then
           local text = place .. condition.type .. "=" .. condition.status .. ": " .. (condition.message or "")
-          local mayPass = condition.status == "Unknown" or condition.type == "BackendsAvailable"
-            or (condition.type == "Programmed" and starting[condition.reason])
-          if condition.observedGeneration ~= obj.metadata.generation then
+          if isStale(condition) then
             table.insert(waits, place .. condition.type .. " is from an earlier generation")
           elseif condition.status ~= wanted[condition.type] then
-            table.insert(mayPass and waits or errors, text)
+            table.insert(mayPass(condition, entry) and waits or errors, text)
           end
         end
       end
     end
 
-    local function nameOf(reference)
+    local function objectOf(reference)
       local name = (reference.kind or "Gateway") .. " "
       if reference.kind ~= "GatewayClass" then
         name = name .. (reference.namespace or obj.metadata.namespace) .. "/"
       end
-      name = name .. reference.name
+      return name .. reference.name
+    end
+
+    local function nameOf(reference)
+      local name = objectOf(reference)
       if reference.sectionName ~= nil then
         name = name .. ", section " .. reference.sectionName
       end
@@ -84,16 +133,18 @@ data:
     end
 
     -- A controller may leave the entry of a removed parent behind, so a Route is compared with its spec.
-    local reported = {}
-    for _, parent in ipairs(status.parents or {}) do
-      if isCurrent(parent) then
-        reported[nameOf(parent.parentRef)] = true
-        judge(parent, nameOf(parent.parentRef) .. ": ")
-      end
-    end
+    -- Another controller may also add or omit the section and the port.
     for _, reference in ipairs(spec.parentRefs or {}) do
+      local isReported = false
+      for _, parent in ipairs(status.parents or {}) do
+        local identify = isForeign(parent) and objectOf or nameOf
+        if isCurrent(parent) and identify(parent.parentRef) == identify(reference) then
+          isReported = true
+          judge(parent, nameOf(parent.parentRef) .. ": ")
+        end
+      end
       local kind = reference.kind or "Gateway"
-      if (kind == "Gateway" or kind == "ListenerSet") and not reported[nameOf(reference)] then
+      if (kind == "Gateway" or kind == "ListenerSet") and not isReported then
         table.insert(waits, nameOf(reference) .. ": Waiting for a status. None comes unless this parent exists and is accepted")
       end
     end
@@ -104,6 +155,8 @@ data:
       return {status = "Progressing", message = table.concat(waits, "; ")}
     elseif judged > 0 then
       return {status = "Healthy", message = "The status reports no error"}
+    elseif #(spec.parentRefs or {}) > 0 then
+      return {status = "Healthy", message = "No parent is a Gateway or ListenerSet"}
     elseif obj.kind == "EnvoyProxy" then
       return {status = "Healthy", message = "No Gateway or GatewayClass uses this EnvoyProxy yet"}
     end

@@ -35,10 +35,12 @@ spec:
   template:
     spec:
       serviceAccountName: gateway-wait
+      # For a private registry:
+      # imagePullSecrets: [{name: registry}]
       restartPolicy: Never
       securityContext:
+        # The image's USER applies, unless the platform assigns an ID, as OpenShift does.
         runAsNonRoot: true
-        runAsUser: 65532
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: wait

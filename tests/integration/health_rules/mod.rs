@@ -12,6 +12,7 @@ mod release;
 
 use gateway_api::status::live::{LiveService, LiveWorkload};
 use gateway_translate::status::subjects::StatusSubjectKind;
+use serde_json::{Value, json};
 
 use self::deployment_tools::{argo_cd, flux, flux_check, shipped_yaml};
 use self::release::Health::{Degraded, Healthy, Progressing};
@@ -259,15 +260,100 @@ fn gateway_and_listener_set_with_one_broken_listener_are_degraded() {
     let listeners = |port: u16| {
         format!(
             "listeners: [{{name: http, protocol: HTTP, port: {port}}}, \
-             {{name: https, protocol: HTTPS, port: 1{port}, tls: {{certificateRefs: [{{name: absent}}]}}}}]"
+             {{name: https, protocol: HTTPS, port: 1{port}, tls: {{certificateRefs: [{{name: malformed}}]}}}}, \
+             {{name: pending, protocol: HTTPS, port: 2{port}, tls: {{certificateRefs: [{{name: absent}}]}}}}]"
         )
     };
     let mut release = Release::healthy();
+    release.apply(
+        "{apiVersion: v1, kind: Secret, metadata: {name: malformed, namespace: shop}, type: kubernetes.io/tls,
+          stringData: {tls.crt: a, tls.key: b}}",
+    );
     release.edit("Gateway/edge", &listeners(8080));
     release.edit("ListenerSet/secure", &listeners(9090));
     release.reconcile();
     release.expect("Gateway/edge", Degraded, "Listener https: ResolvedRefs=False");
     release.expect("ListenerSet/secure", Degraded, "Listener https: ResolvedRefs=False");
+}
+
+#[test]
+fn listener_whose_certificate_is_not_issued_yet_is_progressing_and_degrades_nothing() {
+    for certificates in ["[{name: absent}]", "[{name: tls}, {name: absent}]"] {
+        let only_listener = |port: u16| {
+            format!(
+                "listeners: [{{name: http, protocol: HTTPS, port: {port}, tls: {{certificateRefs: {certificates}}}}}]"
+            )
+        };
+        let mut release = Release::healthy();
+        release.edit("Gateway/edge", &only_listener(8443));
+        release.edit("ListenerSet/secure", &only_listener(9443));
+        release.edit("HTTPRoute/web", "parentRefs: [{name: edge}]");
+        release.reconcile();
+        release.expect("Gateway/edge", Progressing, "no Secret shop/absent");
+        release.expect("ListenerSet/secure", Progressing, "no Secret shop/absent");
+        for name in ["HTTPRoute/web", "SecurityPolicy/login", "ClientTrafficPolicy/clients"] {
+            release.expect(name, Healthy, "");
+        }
+    }
+}
+
+/// A release whose `HTTPRoute/web` has `parent`, and an entry of another controller without `observedGeneration`.
+fn with_foreign_route(parent: &Value, reported: &Value, conditions: &[(&str, &str)]) -> Release {
+    let mut release = Release::unreconciled();
+    release.edit("HTTPRoute/web", &format!("parentRefs: [{parent}]"));
+    let mut written = Vec::new();
+    for (kind, status) in conditions {
+        written.push(json!({"type": kind, "status": status, "reason": kind}));
+    }
+    let entry = json!({"controllerName": "example.com/other", "parentRef": reported, "conditions": written});
+    release.objects.get_mut("HTTPRoute/web").expect("the route")["status"] = json!({"parents": [entry]});
+    release
+}
+
+#[test]
+fn route_of_a_mesh_is_healthy_without_a_generation_in_its_status_and_without_a_status() {
+    let service = json!({"group": "core", "kind": "Service", "name": "cart", "port": 80});
+    with_foreign_route(&service, &service, &[("Accepted", "True")]).expect("HTTPRoute/web", Healthy, "");
+
+    let mut release = Release::unreconciled();
+    release.edit("HTTPRoute/web", &format!("parentRefs: [{service}]"));
+    release.expect("HTTPRoute/web", Healthy, "No parent is a Gateway");
+}
+
+#[test]
+fn route_of_another_controller_is_degraded_only_if_a_current_parent_rejects_it() {
+    let parent = json!({"name": "other"});
+    let with_section = json!({"name": "other", "namespace": "shop", "sectionName": "http"});
+    let notes = [
+        ("Accepted", "True"),
+        ("Programmed", "False"),
+        ("PartiallyInvalid", "True"),
+    ];
+    with_foreign_route(&parent, &with_section, &notes).expect("HTTPRoute/web", Healthy, "");
+
+    let mut rejected = with_foreign_route(&parent, &parent, &[("Accepted", "False")]);
+    rejected.expect("HTTPRoute/web", Degraded, "Accepted=False");
+    rejected.edit("HTTPRoute/web", "parentRefs: [{name: edge, sectionName: http}]");
+    rejected.reconcile();
+    rejected.expect("HTTPRoute/web", Healthy, "");
+}
+
+#[test]
+fn gateway_with_the_default_status_of_its_crd_is_progressing() {
+    let mut release = Release::unreconciled();
+    let pending = json!({"type": "Accepted", "status": "Unknown", "reason": "Pending"});
+    release.objects.get_mut("Gateway/edge").unwrap()["status"] = json!({"conditions": [pending]});
+    release.expect("Gateway/edge", Progressing, "Accepted=Unknown");
+}
+
+#[test]
+fn route_without_endpoints_does_not_block_a_sync_if_it_has_the_annotation_of_argo_cd() {
+    let release = Release::edited("HTTPRoute/web", "rules: [{backendRefs: [{name: starting, port: 80}]}]");
+    let mut route = release.objects["HTTPRoute/web"].clone();
+    for (value, expected) in [("true", "STATUS: Healthy"), ("false", "STATUS: Progressing")] {
+        route["metadata"]["annotations"] = json!({"argocd.argoproj.io/ignore-healthcheck": value});
+        assert!(argo_cd(&route).starts_with(expected), "{value}");
+    }
 }
 
 #[test]
