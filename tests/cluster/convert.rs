@@ -7,7 +7,6 @@ use anyhow::ensure;
 use axum::http::{HeaderMap, StatusCode};
 use gateway_tests::client::get;
 use gateway_tests::wait;
-use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
 use crate::cluster::{CLASS, Cluster, WAIT_TIMEOUT, echo, wait_for_200};
@@ -181,7 +180,7 @@ async fn deploy_ingresses(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.kubectl.apply(&documents.each_ref().map(String::as_str)).await
 }
 
-/// Returns the manifests. Only the copied settings of the load balancer may need a decision.
+/// Returns the manifests. Nothing may need a decision.
 async fn convert(cluster: &Cluster) -> anyhow::Result<String> {
     let command = [
         "gateway",
@@ -191,37 +190,28 @@ async fn convert(cluster: &Cluster) -> anyhow::Result<String> {
         "--gateway-class",
         CLASS,
     ];
-    let printed = cluster.kubectl.output(&command).await?;
-    ensure!(printed.code == 1, "{}: {}", printed.code, printed.err);
+    cluster.kubectl.run(&command).await
+}
 
-    let as_json = cluster
-        .kubectl
-        .output(&[&command[..], &["-o", "json"]].concat())
+/// Checks that the API server accepts the conversion of an Ingress with a certificate, whichever CRDs it has.
+pub(crate) async fn check_output_fits_the_crds(cluster: &Cluster, namespace: &str) -> anyhow::Result<()> {
+    let kubectl = &cluster.kubectl;
+    let tls = "\n  tls: [{hosts: [shop.example.com], secretName: tls}]";
+    let shop = ingress("shop", "shop.example.com/", "echo", &["from-to-www-redirect: 'true'"]) + tls;
+    kubectl.apply(&[&shop.replace(NAMESPACE, namespace)]).await?;
+    let printed = kubectl
+        .output(&["gateway", "convert", "--ingress-class", INGRESS_CLASS])
         .await?;
-    let report: Value = serde_json::from_str(&as_json.out)?;
-    ensure!(subjects_to_decide(&report["summary"]) == ["Service"], "{}", printed.err);
-    ensure!(report["proof"]["invalid"] == json!([]), "{}", printed.err);
-    let mut differences = report["proof"]["differences"].as_array().into_iter().flatten();
+    kubectl.run(&["delete", "ingress", "shop", "-n", namespace]).await?;
     ensure!(
-        differences.all(|difference| difference["known"].is_string()),
+        printed.out.contains("HTTPS") && !printed.err.contains("CRDs"),
         "{}",
         printed.err
     );
-    Ok(printed.out)
-}
 
-/// The subjects of the notes in `summary` that need a decision.
-fn subjects_to_decide(summary: &Value) -> Vec<&str> {
-    let mut lists = vec![&summary["input"], &summary["controller"]];
-    for (_, ingress) in summary["ingresses"].as_object().into_iter().flatten() {
-        lists.push(&ingress["notes"]);
-    }
-
-    let mut subjects = Vec::new();
-    for note in lists.into_iter().filter_map(Value::as_array).flatten() {
-        if note["needsDecision"] == true {
-            subjects.push(note["subject"].as_str().unwrap_or_default());
-        }
-    }
-    subjects
+    let applied = kubectl
+        .output_with_stdin(&["apply", "--dry-run=server", "-f", "-"], &printed.out)
+        .await?;
+    ensure!(applied.code == 0, "{}", applied.err);
+    Ok(())
 }

@@ -59,7 +59,7 @@ pub(crate) async fn delete_definitions(cluster: &Cluster) -> anyhow::Result<()> 
 }
 
 /// The API server accepts our statuses with the standard channel of each supported version, also one of a listener that
-/// supports no kind.
+/// supports no kind. It accepts the output of `convert` too.
 pub(crate) async fn statuses_are_accepted_by_every_supported_crd_version(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     let namespace = "quickstart";
@@ -95,6 +95,7 @@ pub(crate) async fn statuses_are_accepted_by_every_supported_crd_version(cluster
             Ok(())
         })
         .await?;
+        crate::convert::check_output_fits_the_crds(&cluster, namespace).await?;
     }
     delete_definitions(&cluster).await?;
     cluster.apply_definitions().await?;

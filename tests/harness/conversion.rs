@@ -1,5 +1,7 @@
 //! Converts Ingresses in the test's own process.
 
+use gateway_api::config::Config;
+use gateway_api::envoy_gateway::EnvoyGateway;
 use gateway_convert::conversion::{Conversion, convert};
 use gateway_convert::input::{Input, SelectionError};
 use gateway_convert::options::Options;
@@ -13,7 +15,7 @@ kind: ConfigMap
 metadata: {name: ingress-nginx-controller, namespace: ingress-nginx}
 data: {allow-snippet-annotations: 'true', annotations-risk-level: Critical}";
 
-/// The conversion of the objects in `documents`.
+/// The conversion of the objects in `documents`. An agent that allows Lua also allows Backends.
 ///
 /// # Errors
 /// When they have no Ingress to convert, or don't fit `options`.
@@ -22,6 +24,11 @@ data: {allow-snippet-annotations: 'true', annotations-risk-level: Critical}";
 /// When they are invalid.
 pub fn conversion_of(documents: &[&str], options: &Options) -> Result<Conversion, SelectionError> {
     let mut input = Input::default();
+    let settings = Config {
+        backend_enabled: options.is_lua_enabled,
+        ..Config::default()
+    };
+    input.set_agent_configuration(&EnvoyGateway::default(), &settings);
     for text in documents {
         input.add_file("input", text, "default").expect("the input is valid");
     }

@@ -112,7 +112,7 @@ fn samples_include_protected_ingresses(samples: &[PathBuf]) -> Result<(), Failed
     println!("{total} Ingresses, {protected} protected. These need no decision:");
     println!("  as the files are: {}", share(ready_alone));
     println!(
-        "  with their Services, a ConfigMap that allows snippets, Lua and --watch-ingress-without-class: {}",
+        "  with their Services, a ConfigMap that allows snippets, Lua, Backends and --watch-ingress-without-class: {}",
         share(ready_with_settings)
     );
     Ok(())

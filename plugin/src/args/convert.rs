@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Arg, ArgAction, Args};
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_convert::decisions::ID_LENGTH;
 use gateway_plugin_input::flags::TreeFlags;
 
 use super::connection::ConnectionFlags;
@@ -69,8 +70,13 @@ pub struct Convert {
     #[arg(long, value_name = "NAMESPACE", default_value = "default", value_parser = parse_name)]
     pub gateway_namespace: String,
 
-    /// EnvoyGateway configuration of the agent. Forward authentication needs `enableLua` and `enableExtensionBackends` in
-    /// its `extensionApis` [default: the one in the files or in the cluster]
+    /// Write only what the standard CRDs of this Gateway API version accept, such as 1.3 [default: what the cluster's CRDs
+    /// accept; with -f or -k, the newest version]
+    #[arg(long = "gateway-api-version", value_name = "VERSION", value_parser = parse_minor_version)]
+    pub gateway_api_minor: Option<u32>,
+
+    /// EnvoyGateway configuration of the agent. The manifests may need `enableBackend`, `enableLua` and
+    /// `enableExtensionBackends` in its `extensionApis` [default: the one in the files or in the cluster]
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
 
@@ -81,6 +87,11 @@ pub struct Convert {
     /// Serve this Ingress even without a protection that can't be converted, instead of returning 500. Can be repeated
     #[arg(long, value_name = "NAMESPACE/NAME", value_parser = parse_key)]
     pub allow_unprotected: Vec<ObjectKey>,
+
+    /// Accept a decision that you have reviewed, by its ID in the summary. This changes the exit code, and no manifest.
+    /// Can be repeated
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = parse_decision_id)]
+    pub accept: Vec<String>,
 
     /// Write the manifests to this directory instead of stdout: NAMESPACE/NAME.yaml for each application,
     /// shared.yaml, kustomization.yaml, and secrets.yaml for password hashes. Only unedited files of an earlier run are
@@ -170,6 +181,23 @@ fn parse_name(text: &str) -> Result<String, &'static str> {
         return Err("a name has only lowercase letters, digits, - and .");
     }
     Ok(text.to_owned())
+}
+
+/// The minor version in `1.3`, `1.3.0` or `v1.3.0`.
+fn parse_minor_version(text: &str) -> Result<u32, &'static str> {
+    let parts = text.strip_prefix('v').unwrap_or(text).split('.');
+    let numbers: Result<Vec<u32>, _> = parts.map(str::parse).collect();
+    match numbers.as_deref() {
+        Ok([1, minor @ (2..)] | [1, minor @ (2..), _]) => Ok(*minor),
+        _ => Err("use 1.2 or a later version, such as 1.3 or v1.4.1"),
+    }
+}
+
+fn parse_decision_id(text: &str) -> Result<String, &'static str> {
+    if text.len() != ID_LENGTH || !text.chars().all(|digit| digit.is_ascii_hexdigit()) {
+        return Err("use an ID from the end of the summary, such as 3fa9c01e");
+    }
+    Ok(text.to_ascii_lowercase())
 }
 
 fn parse_key(text: &str) -> Result<ObjectKey, &'static str> {

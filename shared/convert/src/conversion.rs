@@ -14,7 +14,7 @@ use crate::proof::batches::ProbeBatch;
 use crate::proof::requests::{self, Probe};
 use crate::proof::stand_ins::KnownParts;
 use crate::summary::Summary;
-use crate::{installation, manifests, nginx, unrendered};
+use crate::{installation, manifests, nginx, requirements, unrendered};
 
 /// The result of a conversion.
 #[derive(Clone, Debug)]
@@ -31,6 +31,8 @@ pub struct Conversion {
     pub uses_proxy_protocol: bool,
     pub(crate) batches: Vec<ProbeBatch>,
     pub(crate) known_parts: KnownParts,
+    /// The subjects of the decisions that an owner can't accept.
+    pub(crate) required_subjects: Vec<&'static str>,
 }
 
 /// Converts the Ingresses of `input`. Each controller gets its own Gateway, since controllers often separate networks.
@@ -47,7 +49,7 @@ pub fn convert(input: &Input, options: &Options) -> Result<Conversion, Selection
             ObjectKey::new(&ingress.key.namespace, &ingress.application),
         );
     }
-    let mut objects = Objects::new(applications);
+    let mut objects = Objects::new(applications, input.crds.features());
 
     let mut gateways = Vec::new();
     let mut probes = Vec::new();
@@ -67,7 +69,8 @@ pub fn convert(input: &Input, options: &Options) -> Result<Conversion, Selection
         let servers = nginx::merge::merge(&configured, input, &mut summary);
         let settings = GatewaySettings {
             class: &installation.class,
-            envoy_service: installation.envoy_service.as_ref(),
+            service: installation.service.as_ref(),
+            controller_name: &input.controller_name(),
             controller: &controller,
             options,
         };
@@ -76,14 +79,17 @@ pub fn convert(input: &Input, options: &Options) -> Result<Conversion, Selection
         gateways.push(gateway.key);
         uses_proxy_protocol |= controller.client_address.uses_proxy_protocol;
     }
+    let manifests = objects.into_manifests();
+    let required_subjects = requirements::note(&manifests, input, options, &mut summary);
     summary.finish();
     Ok(Conversion {
-        manifests: objects.into_manifests(),
+        manifests,
         gateways,
         summary,
         probes,
         uses_proxy_protocol,
         batches,
         known_parts: KnownParts::of(input),
+        required_subjects,
     })
 }

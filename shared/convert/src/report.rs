@@ -5,6 +5,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::conversion::Conversion;
+use crate::decisions::Decision;
 use crate::proof::Proof;
 use crate::summary::Summary;
 
@@ -41,6 +42,29 @@ impl<'a> ConversionReport<'a> {
     }
 }
 
+/// The result of a conversion, after the owner's review.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "ConversionReport"))]
+#[non_exhaustive]
+pub struct ReviewedReport<'a> {
+    /// The result.
+    #[serde(flatten)]
+    pub conversion: ConversionReport<'a>,
+    /// The decisions that `--accept` can settle, or has settled.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub decisions: Vec<Decision>,
+}
+
+impl<'a> ReviewedReport<'a> {
+    /// The report of `conversion`, its `proof`, and the `decisions` of its review.
+    pub fn new(conversion: &'a Conversion, proof: &'a Proof, decisions: Vec<Decision>) -> Self {
+        Self {
+            conversion: ConversionReport::new(conversion, proof),
+            decisions,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -48,7 +72,7 @@ mod tests {
     #[test]
     fn documented_json_schema_matches_the_report() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/schema/conversion.json");
-        let schema = serde_json::to_string_pretty(&schemars::schema_for!(ConversionReport<'_>)).unwrap() + "\n";
+        let schema = serde_json::to_string_pretty(&schemars::schema_for!(ReviewedReport<'_>)).unwrap() + "\n";
         if std::env::var_os("BLESS").is_some() {
             std::fs::write(path, &schema).unwrap();
         }

@@ -7,6 +7,13 @@ use serde::Serialize;
 
 use crate::compared::is_compared;
 
+/// The subject of the notes on what the cluster's CRDs lack.
+pub(crate) const CRDS: &str = "CRDs";
+/// The subject of the notes on settings that the agent lacks.
+pub(crate) const AGENT_CONFIGURATION: &str = "agent configuration";
+/// The subject of the notes on what could not be read.
+pub(crate) const UNREAD_INPUT: &str = "unread input";
+
 /// How an annotation or a setting was carried over. A later variant needs more attention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

@@ -41,7 +41,12 @@ impl ConvertedGateway {
     }
 
     fn start_with_envoy(envoy: &Path, ingresses: &str, others: &str) -> Self {
-        let (exit, manifests, summary) = plugin(&["convert", "-f", "-"], &with_settings(ingresses, others));
+        Self::start_with_flags(envoy, &[], ingresses, others)
+    }
+
+    fn start_with_flags(envoy: &Path, flags: &[&str], ingresses: &str, others: &str) -> Self {
+        let arguments = [&["convert", "-f", "-"], flags].concat();
+        let (exit, manifests, summary) = plugin(&arguments, &with_settings(ingresses, others));
         assert!(!manifests.is_empty(), "{summary}");
         let manifests = with_test_ports(&manifests);
         Self {

@@ -7,7 +7,7 @@ use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
 use gateway_tests::manifests::service;
 use gateway_tests::plugin::plugin;
-use gateway_tests::wait;
+use gateway_tests::{envoy, wait};
 use tokio::net::TcpListener;
 
 use super::{AGENT_CONFIG, ConvertedGateway, with_settings};
@@ -190,4 +190,34 @@ async fn converted_ingresses_authenticate_and_set_headers_as_ingress_nginx_does(
         let (exit, out, err) = plugin(command, &format!("{AGENT_CONFIG}\n---\n{manifests}---\n{others}"));
         assert_eq!(exit, Exit::Success, "{out}{err}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn conversion_for_gateway_api_1_2_serves_https_and_redirects_with_308() {
+    let ca = TestCa::new();
+    let backend = EchoBackend::start("app").await;
+    let tls = "tls: [{hosts: [shop.example.com], secretName: tls}]";
+    let shop = ingress("shop", &["from-to-www-redirect: 'true'"], tls);
+    let others = [
+        service("default", "app", &[("127.0.0.1", backend.port)]),
+        secret("default", "tls", &ca.certificate("shop.example.com")),
+    ];
+    let flags = ["--gateway-api-version=1.2", "--gateway-namespace=edge"];
+    let gateway = ConvertedGateway::start_with_flags(&envoy::binary(), &flags, &shop, &others.join("\n---\n"));
+    assert_eq!(gateway.exit, Exit::Success, "{}", gateway.summary);
+
+    for host in ["shop.example.com", "shop.example.com:80", "www.shop.example.com"] {
+        let request = get(&format!("{host}/a%20b?c=1"));
+        let redirect = request
+            .send_until(gateway.http, |response| response.status == 308, String::new)
+            .await;
+        assert_eq!(redirect.header("location"), Some("https://shop.example.com/a%20b?c=1"));
+    }
+    let served = wait::until("HTTPS is served", async || {
+        get("shop.example.com/")
+            .over_tls(gateway.https, ca.client_config())
+            .await
+    })
+    .await;
+    assert_eq!(served.status, 200);
 }

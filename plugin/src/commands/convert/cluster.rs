@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use gateway_api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_convert::input::{Input, is_controller_config};
 use gateway_plugin_input::exit::{Exit, Failure};
@@ -10,6 +11,7 @@ use k8s_openapi::api::apps::v1::{DaemonSet, Deployment};
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret, Service};
 use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
 use kube::api::{ApiResource, DynamicObject, ListParams, ObjectMeta, TypeMeta};
+use serde_json::Value;
 
 use super::names::is_dns_name;
 use crate::args::convert::Convert;
@@ -25,6 +27,18 @@ pub(super) fn read(args: &Convert, printer: &mut Printer<'_>) -> Result<Conversi
     block_on(async {
         let cluster = Cluster::connect(&args.connection).await?;
         let mut result = read_objects(&cluster, args.controller_config.as_ref(), printer).await?;
+        match schemas(&cluster).await {
+            Ok(documents) => {
+                for document in &documents {
+                    result.input.add_openapi(document);
+                }
+            }
+            Err(failure) if args.gateway_api_minor.is_some() => printer.warning(&failure.short_reason()),
+            Err(failure) => {
+                let why = format!("{}; pass --gateway-api-version", failure.short_reason());
+                result.gaps.add("the cluster's CRDs", why);
+            }
+        }
         if args.config.is_none() {
             match cluster_objects::configuration(&cluster, &args.control_plane_namespace).await {
                 Ok(configuration) => result.configuration = configuration,
@@ -36,6 +50,33 @@ pub(super) fn read(args: &Convert, printer: &mut Printer<'_>) -> Result<Conversi
         }
         Ok(result)
     })
+}
+
+/// The OpenAPI documents of the served API versions that the output may have. Unlike CRDs, every user may read them.
+async fn schemas(cluster: &Cluster) -> Result<Vec<Value>, Failure> {
+    let get = async |path: &str| {
+        let response = async {
+            let request = hyper::Request::get(path)
+                .body(Vec::new())
+                .map_err(kube::Error::HttpError)?;
+            cluster.client.request::<Value>(request).await
+        };
+        cluster.request(&format!("get {path}"), response).await
+    };
+    let index = get("/openapi/v3").await?;
+    let mut documents = Vec::new();
+    for (group, version) in [
+        (GATEWAY_API, "v1"),
+        (GATEWAY_API, "v1beta1"),
+        (GATEWAY_API, "v1alpha2"),
+        (ENVOY_GATEWAY, "v1alpha1"),
+    ] {
+        let api = format!("apis/{group}/{version}");
+        if index.get("paths").is_some_and(|paths| paths.get(&api).is_some()) {
+            documents.push(get(&format!("/openapi/v3/{api}")).await?);
+        }
+    }
+    Ok(documents)
 }
 
 /// Reads the objects. `config` is the controller's ConfigMap, if the user named it.
@@ -206,7 +247,7 @@ fn add(input: &mut Input, resource: &ApiResource, mut object: DynamicObject) -> 
 mod tests {
     use std::sync::{Arc, Mutex};
 
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
     use crate::args::Color;

@@ -10,11 +10,12 @@ use std::collections::BTreeMap;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_convert::conversion::{Conversion, convert};
+use gateway_convert::decisions;
 use gateway_convert::input::SelectionError;
 use gateway_convert::options::Options;
 use gateway_convert::proof::stand_ins::StandInCertificate;
 use gateway_convert::proof::{Proof, prove_with_progress};
-use gateway_convert::report::ConversionReport;
+use gateway_convert::report::ReviewedReport;
 use gateway_plugin_input::decoding::Configuration;
 use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use gateway_plugin_input::flags::FileFlags;
@@ -36,7 +37,7 @@ use crate::repository::renderer;
 /// # Errors
 /// When the input can't be read, or has nothing to convert.
 pub fn run(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let conversion = read_and_convert(args, reader, printer)?;
+    let mut conversion = read_and_convert(args, reader, printer)?;
     if args.cases.is_some() || !args.compare.is_empty() {
         require_one_class(&conversion.gateways)?;
     }
@@ -54,7 +55,15 @@ pub fn run(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         return compare::run(&conversion, &proof, [old, new], args, printer);
     }
 
-    let report = ConversionReport::new(&conversion, &proof);
+    let decisions = decisions::review(&mut conversion, &args.accept);
+    for id in &args.accept {
+        if !decisions.iter().any(|decision| decision.id == *id) {
+            printer.warning(&format!(
+                "--accept {id} matches no decision: it has changed, or is gone"
+            ));
+        }
+    }
+    let report = ReviewedReport::new(&conversion, &proof, decisions);
     match args.output {
         DocumentFormat::Yaml if args.output_dir.is_some() => {}
         DocumentFormat::Yaml => printer.manifests(&manifests(&conversion.manifests)?)?,
@@ -64,7 +73,7 @@ pub fn run(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     for line in summary(&report, &written, args.all, &style) {
         printer.note(&line);
     }
-    Ok(if report.needs_decision {
+    Ok(if report.conversion.needs_decision {
         Exit::Problem
     } else {
         Exit::Success
@@ -86,7 +95,15 @@ fn read_and_convert(args: &Convert, reader: &mut Reader<'_>, printer: &mut Print
         input.add_unread(gap.clone());
     }
 
-    let options = options(args, named.or(configuration).as_ref());
+    if let Some(minor) = args.gateway_api_minor {
+        input.set_gateway_api_minor(minor);
+    }
+    let agent = named.or(configuration);
+    if let Some(agent) = &agent {
+        input.set_agent_configuration(&agent.file, &agent.settings);
+    }
+
+    let options = options(args, agent.as_ref());
     let error = match convert(&input, &options) {
         Ok(conversion) => return Ok(conversion),
         Err(error) => error,

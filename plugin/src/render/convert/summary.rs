@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gateway_convert::decisions::Decision;
 use gateway_convert::proof::{Difference, Proof};
-use gateway_convert::report::ConversionReport;
+use gateway_convert::report::{ConversionReport, ReviewedReport};
 use gateway_convert::summary::{IngressSummary, Notes, Summary, Treatment};
 use gateway_findings::words::{count, list};
 
@@ -26,7 +27,8 @@ const SHOWN_DETAILS: usize = 10;
 
 /// The lines of the summary. What the input lacks comes first, because all else depends on it. What else needs a
 /// decision comes last, where it stays on the screen. `files` are the sentences on what was written.
-pub fn summary(report: &ConversionReport<'_>, files: &[String], shows_all: bool, style: &Style) -> Vec<String> {
+pub fn summary(reviewed: &ReviewedReport<'_>, files: &[String], shows_all: bool, style: &Style) -> Vec<String> {
+    let report = &reviewed.conversion;
     let Summary {
         input,
         ingresses,
@@ -57,6 +59,10 @@ pub fn summary(report: &ConversionReport<'_>, files: &[String], shows_all: bool,
         lines.notes(controller, true)
     });
     lines.section("Ingresses to decide on", |lines| lines.groups(&groups, true));
+    lines.section(
+        "To accept a decision that you have reviewed (the manifests stay the same)",
+        |lines| lines.open_decisions(&reviewed.decisions),
+    );
 
     let open = open_besides_ingresses(report);
     lines.lines.push(treatment_totals(ingresses));
@@ -117,9 +123,14 @@ fn ingress_totals(ingresses: &BTreeMap<String, IngressSummary>, is_rest_settled:
     let returns_500 = |notes: &Notes| notes.0.iter().any(|note| note.returns_500);
     let closed = undecided.iter().filter(|notes| returns_500(notes)).count();
     let state = if is_rest_settled { "ready" } else { "converted" };
+    let accepted_closed = ready.iter().filter(|notes| returns_500(notes)).count();
+    let accepted = match accepted_closed {
+        0 => String::new(),
+        number => format!(" {number} accepted with 500,"),
+    };
     format!(
-        "Ingresses: {} {state}, {} to decide on, {closed} of them with 500",
-        ready.len(),
+        "Ingresses: {} {state},{accepted} {} to decide on, {closed} of them with 500",
+        ready.len() - accepted_closed,
         undecided.len()
     )
 }
@@ -190,6 +201,17 @@ impl Lines<'_> {
                 format!("{total}: {} and {} more", shown.join(", "), rest.len())
             }
             _ => format!("{total}: {}", ingresses.join(", ")),
+        }
+    }
+
+    fn open_decisions(&mut self, decisions: &[Decision]) {
+        for decision in decisions.iter().filter(|decision| !decision.accepted) {
+            let mut text = format!("--accept {} for {}", decision.id, decision.subject);
+            if !decision.ingresses.is_empty() {
+                let ingresses = Vec::from_iter(decision.ingresses.iter().map(String::as_str));
+                text = format!("{text} ({})", self.names(&ingresses));
+            }
+            self.hanging("  ", "    ", &text);
         }
     }
 

@@ -160,7 +160,7 @@ fn note_script(annotations: &mut Annotations<'_>, subject: &str, is_lua_enabled:
                allowing statuses (any 2xx, such as 202), Set-Cookie and the escaping of the sign-in URL; the routes return \
                500 until the control plane has extensionApis.enableLua and enableExtensionBackends; turn them on, and pass \
                that configuration with --config";
-    annotations.notes.not_converted(subject, why);
+    annotations.notes.closed(subject, why);
 }
 
 /// The headers that the settings add to those that the script always sends.

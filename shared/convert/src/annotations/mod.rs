@@ -177,7 +177,7 @@ fn settings(annotations: &mut Annotations<'_>, input: &Input, options: &Options)
         snippet,
         server_snippet,
         aliases: redirects::aliases(annotations),
-        passes_tls_through: passes_tls_through(annotations),
+        passes_tls_through: passes_tls_through(annotations) && can_pass_tls_through(annotations, input),
         traffic: Map::new(),
     };
     note_satisfy(annotations, &settings);
@@ -204,6 +204,16 @@ fn passes_tls_through(annotations: &mut Annotations<'_>) -> bool {
             .not_needed(NAME, "the controller runs without --enable-ssl-passthrough");
     }
     controller.passes_tls_through
+}
+
+/// Whether the CRDs have TLSRoutes. If not, the hosts are closed, because their backend may check client certificates.
+fn can_pass_tls_through(annotations: &mut Annotations<'_>, input: &Input) -> bool {
+    if input.crds.features().tls_route_version.is_some() {
+        return true;
+    }
+    let why = "it needs a TLSRoute, which the standard channel of Gateway API has since 1.5";
+    annotations.close_scope(Closure::Hosts, "ssl-passthrough", why);
+    false
 }
 
 /// `satisfy: any` admits a request that passes one of several checks. Envoy requires all of them.

@@ -129,10 +129,7 @@ fn note_foreign(annotations: &mut Annotations<'_>, name: &str) {
     if name == CLASS_ANNOTATION {
         notes.converted(name);
     } else if is_of_cert_manager(name) {
-        notes.approximated(
-            name,
-            "it is copied to the ListenerSet; cert-manager has to watch those before you delete the Ingress",
-        );
+        notes.approximated(name, "cert-manager deletes its Certificate with the Ingress");
     } else if prefix == "acme.cert-manager.io" {
         notes.approximated(
             name,

@@ -1,12 +1,15 @@
 //! The objects that a conversion reads.
 
 pub(crate) mod chart_ingresses;
+pub(crate) mod crds;
 mod releases;
 pub(crate) mod services;
 pub(crate) mod workloads;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gateway_api::config::Config;
+use gateway_api::envoy_gateway::EnvoyGateway;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_documents::pointer::string_at;
 use gateway_documents::reading::read;
@@ -17,6 +20,7 @@ use k8s_openapi::api::networking::v1::IngressClass;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use self::crds::TargetCrds;
 pub use self::releases::ChartRelease;
 use self::services::ResolvedPort;
 use self::workloads::ControllerWorkload;
@@ -50,6 +54,9 @@ pub struct Input {
     tls_secrets: BTreeSet<ObjectKey>,
     /// Whether no other Secret of that type exists.
     has_all_tls_secrets: bool,
+    pub(crate) crds: TargetCrds,
+    /// The configuration of the agent that serves the output, as written and as translation reads it.
+    pub(crate) agent: Option<(EnvoyGateway, Config)>,
 }
 
 /// Why the options don't fit the input.
@@ -147,6 +154,30 @@ impl Input {
         self.has_all_tls_secrets = true;
     }
 
+    /// Sets the configuration of the agent. Without one, it has the defaults.
+    pub fn set_agent_configuration(&mut self, file: &EnvoyGateway, settings: &Config) {
+        self.agent = Some((file.clone(), settings.clone()));
+    }
+
+    /// Adds the OpenAPI v3 document that an API server publishes for one version of an API group. The output has to
+    /// fit the schemas of that group.
+    pub fn add_openapi(&mut self, document: &Value) {
+        self.crds.add_openapi(document);
+    }
+
+    /// Makes the output fit the standard channel of Gateway API `1.minor`.
+    pub const fn set_gateway_api_minor(&mut self, minor: u32) {
+        self.crds.named_minor = Some(minor);
+    }
+
+    /// The `controllerName` of the agent.
+    pub(crate) fn controller_name(&self) -> String {
+        match &self.agent {
+            Some((_, settings)) => settings.controller_name.clone(),
+            None => Config::default().controller_name,
+        }
+    }
+
     /// Adds the items of a list. An API server leaves out their kind and version.
     fn add_list(&mut self, items: Vec<Value>, version: &str, kind: &str, namespace: &str) -> Result<(), String> {
         for mut item in items {
@@ -233,6 +264,13 @@ impl Input {
             }
         }
         keys
+    }
+
+    /// The labels of a Namespace, with the one that an API server adds.
+    pub(crate) fn labels_of_namespace(&self, name: &str) -> Option<BTreeMap<String, String>> {
+        let mut labels = self.namespace_labels.get(name)?.clone();
+        labels.insert("kubernetes.io/metadata.name".to_owned(), name.to_owned());
+        Some(labels)
     }
 
     pub(crate) fn config_data(&self, key: &ObjectKey) -> Option<BTreeMap<String, String>> {

@@ -54,7 +54,6 @@ pub(super) fn reference(
         spec(&hostname, *dns_port, tls),
         Some(format!("{service}:{port}")),
         objects,
-        summary,
     )
 }
 
@@ -74,13 +73,10 @@ pub(super) fn add(
     spec: Value,
     stands_for: Option<String>,
     objects: &mut Objects,
-    summary: &mut Summary,
 ) -> Map<String, Value> {
     let name = objects.add(Kind::Backend, wanted, Some(source), spec);
     objects.edit(Kind::Backend, &wanted.namespace, &name, |manifest| {
         manifest.stands_for = stands_for
     });
-    let prerequisite = "Backends need `extensionApis: {enableBackend: true}` in the control plane's configuration";
-    summary.prerequisites.push(prerequisite.to_owned());
     Kind::Backend.reference(&name).as_object().cloned().unwrap_or_default()
 }

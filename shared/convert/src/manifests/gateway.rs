@@ -1,23 +1,16 @@
-//! The Gateway and its listeners. A host with a certificate has a listener in a ListenerSet of its Ingress, so that the
-//! Secret stays in its namespace.
+//! The Gateway, its GatewayClass and EnvoyProxy, and which listener serves each host.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_api::config::Config;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
+use super::listeners::{self, HTTP, HTTPS, MAX_LISTENERS, WrittenListener};
 use super::objects::{Kind, Objects, without_empty};
-use crate::annotations::remaining::is_of_cert_manager;
 use crate::controller::NginxController;
-use crate::ingress::Ingress;
-use crate::nginx::servers::{Server, Servers, Source, wildcards_above};
+use crate::nginx::servers::{Servers, wildcards_above};
 use crate::options::Options;
-use crate::summary::Summary;
-
-pub(super) const HTTP: &str = "http";
-const HTTPS: &str = "https";
-const MAX_LISTENERS: usize = 64;
+use crate::summary::{CRDS, Summary};
 
 /// The most hostnames that a route can have.
 pub(super) const MAX_HOSTNAMES: usize = 16;
@@ -25,11 +18,31 @@ pub(super) const MAX_HOSTNAMES: usize = 16;
 /// The Secret that is referenced if a default certificate is needed and none was named.
 const DEFAULT_CERTIFICATE: &str = "default-certificate";
 
+/// The Service of a Gateway.
+pub(crate) struct GatewayService {
+    /// `envoyService` of its EnvoyProxy.
+    pub(crate) settings: Value,
+    pub(crate) https: HttpsTraffic,
+}
+
+/// What a load balancer sends for the clients of its port 443.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum HttpsTraffic {
+    /// Their own TLS connections.
+    Unchanged,
+    /// TLS connections of its own, which may have no server name.
+    Reencrypted,
+    /// Plain HTTP.
+    Decrypted,
+}
+
 /// What a Gateway takes over from its controller and from the user.
 pub(crate) struct GatewaySettings<'a> {
     pub(crate) class: &'a str,
-    /// `envoyService` of its EnvoyProxy; `None` if it needs none.
-    pub(crate) envoy_service: Option<&'a Value>,
+    /// `None` if that of the controller is unknown.
+    pub(crate) service: Option<&'a GatewayService>,
+    /// The `controllerName` of the agent.
+    pub(crate) controller_name: &'a str,
     pub(crate) controller: &'a NginxController,
     pub(crate) options: &'a Options,
 }
@@ -37,24 +50,17 @@ pub(crate) struct GatewaySettings<'a> {
 #[derive(Debug)]
 pub(crate) struct Gateway {
     pub(crate) key: ObjectKey,
+    /// Whether its load balancer terminates TLS, so that all its listeners take plain HTTP.
+    pub(super) is_plain_http: bool,
     /// Whether it has a listener with the default certificate.
     has_default_listener: bool,
     /// The listener of each host that has its own.
-    pub(super) listeners: BTreeMap<String, SetListener>,
+    pub(super) listeners: BTreeMap<String, WrittenListener>,
     /// For each host that answers on port 443, the host whose listener serves it. The empty name stands for the default
     /// listener.
     serving_listeners: BTreeMap<String, String>,
     /// The wildcards, and the empty name, that cover a host with a listener of its own.
     covering_hosts: BTreeSet<String>,
-}
-
-/// A listener in a ListenerSet.
-#[derive(Debug)]
-pub(super) struct SetListener {
-    pub(super) set: ObjectKey,
-    pub(super) name: String,
-    /// The Ingress that the ListenerSet comes from.
-    pub(super) source: ObjectKey,
 }
 
 impl Gateway {
@@ -72,15 +78,20 @@ impl Gateway {
         self.covering_hosts.contains(host)
     }
 
-    /// The parentRef of a route in `namespace` to the HTTP listener.
+    /// The parentRef of a route in `namespace` to the HTTP listeners.
     pub(super) fn http_parent(&self, namespace: &str) -> Value {
-        parent(None, &self.key, HTTP, namespace)
+        parent(
+            Kind::Gateway,
+            &self.key,
+            (!self.is_plain_http).then_some(HTTP),
+            namespace,
+        )
     }
 
     /// The parentRef of a route in `namespace` to the listener with the default certificate.
     pub(super) fn default_tls_parent(&self, namespace: &str) -> Option<Value> {
         self.has_default_listener
-            .then(|| parent(None, &self.key, HTTPS, namespace))
+            .then(|| parent(Kind::Gateway, &self.key, Some(HTTPS), namespace))
     }
 
     /// The parentRefs of a route in `namespace` to the TLS listeners that serve `hosts`.
@@ -88,8 +99,8 @@ impl Gateway {
         let mut parents = Vec::new();
         for owner in hosts.iter().filter_map(|host| self.serving_listeners.get(*host)) {
             let reference = match self.listeners.get(owner) {
-                Some(SetListener { set, name, source: _ }) => parent(Some("ListenerSet"), set, name, namespace),
-                None => parent(None, &self.key, HTTPS, namespace),
+                Some(listener) => parent(listener.kind, &listener.parent, Some(&listener.name), namespace),
+                None => parent(Kind::Gateway, &self.key, Some(HTTPS), namespace),
             };
             if !parents.contains(&reference) {
                 parents.push(reference);
@@ -116,18 +127,9 @@ impl Gateway {
     }
 }
 
-/// A host that needs its own listener on port 443.
-struct HostListener<'s, 'a> {
-    host: &'s str,
-    server: &'s Server<'a>,
-    /// The Ingress whose ListenerSet gets the listener.
-    source: Source<'a>,
-    /// The Secret of the certificate; `None` to pass TLS through.
-    secret: Option<&'s ObjectKey>,
-}
-
 /// The parentRef to `listener` of the object `key`, from a route in the namespace `from`.
-fn parent(kind: Option<&str>, key: &ObjectKey, listener: &str, from: &str) -> Value {
+fn parent(kind: Kind, key: &ObjectKey, listener: Option<&str>, from: &str) -> Value {
+    let kind = (kind == Kind::ListenerSet).then_some("ListenerSet");
     let namespace = (*key.namespace != *from).then_some(&*key.namespace);
     without_empty(json!({"kind": kind, "name": &*key.name, "namespace": namespace, "sectionName": listener}))
 }
@@ -138,32 +140,87 @@ pub(super) fn write(
     objects: &mut Objects,
     summary: &mut Summary,
 ) -> Gateway {
-    let default_certificate = default_certificate(servers, settings.controller, settings.options, summary);
-    let mut gateway = Gateway {
-        key: write_gateway(settings, default_certificate.as_ref(), objects),
-        has_default_listener: default_certificate.is_some(),
-        listeners: BTreeMap::new(),
-        serving_listeners: BTreeMap::new(),
-        covering_hosts: BTreeSet::new(),
+    let https = settings
+        .service
+        .map_or(HttpsTraffic::Unchanged, |service| service.https);
+    let wanted = ObjectKey::new(&settings.options.gateway_namespace, &gateway_name(settings.class));
+    let mut gateway = if https == HttpsTraffic::Decrypted {
+        let entries = [plain_listener(HTTP, 80), plain_listener("behind-tls", 443)];
+        Gateway {
+            is_plain_http: true,
+            ..write_gateway(settings, &wanted, &entries, false, objects)
+        }
+    } else {
+        write_with_tls(settings, &wanted, servers, objects, summary)
     };
-
-    let mut by_ingress: BTreeMap<&ObjectKey, Vec<HostListener<'_, '_>>> = BTreeMap::new();
-    for (host, server) in servers {
-        if let Some(listener) = host_listener(host, server, servers, default_certificate.as_ref()) {
-            let source = listener.source;
-            by_ingress.entry(&source.ingress.key).or_default().push(listener);
-        }
-    }
-    for listeners in by_ingress.values() {
-        for listeners in listeners.chunks(MAX_LISTENERS) {
-            write_listener_set(&mut gateway, listeners, objects);
-        }
-    }
-
     for host in servers.keys() {
         gateway.assign_listener(host, servers);
     }
 
+    if https == HttpsTraffic::Reencrypted && !gateway.has_default_listener {
+        let closest = "the load balancer terminates TLS and may connect to port 443 without SNI, so HTTPS is lost; pass \
+                       --default-certificate";
+        summary.controller.not_converted("default certificate", closest);
+    }
+    note_differences(&gateway, servers, summary);
+    gateway
+}
+
+fn from_all_namespaces() -> Value {
+    json!({"namespaces": {"from": "All"}})
+}
+
+fn plain_listener(name: &str, port: u16) -> Value {
+    json!({"name": name, "protocol": "HTTP", "port": port, "allowedRoutes": from_all_namespaces()})
+}
+
+/// Adds a Gateway that terminates TLS, and the listeners of its hosts.
+fn write_with_tls(
+    settings: &GatewaySettings<'_>,
+    wanted: &ObjectKey,
+    servers: &Servers<'_>,
+    objects: &mut Objects,
+    summary: &mut Summary,
+) -> Gateway {
+    let certificate = default_certificate(servers, settings.controller, settings.options, summary);
+    let mut entries = vec![plain_listener(HTTP, 80)];
+    if let Some(secret) = &certificate {
+        let tls = json!({"certificateRefs": [objects.refer(Kind::Gateway, wanted, None, "Secret", secret)]});
+        let routes = from_all_namespaces();
+        entries.push(json!({"name": HTTPS, "protocol": "HTTPS", "port": 443, "tls": tls, "allowedRoutes": routes}));
+    }
+    let mut hosts = Vec::new();
+    for (host, server) in servers {
+        hosts.extend(listeners::host_listener(host, server, servers, certificate.as_ref()));
+    }
+
+    let needed = entries.len() + hosts.len();
+    if needed > MAX_LISTENERS && !objects.crds.has_listener_sets {
+        // Without its listener, a host would get another one, which may ask for no client certificate.
+        let why = format!(
+            "Gateway {wanted} needs {needed} listeners and can have {MAX_LISTENERS}, so the manifests have ListenerSets of \
+             Gateway API 1.5; give more hosts the Secret of --default-certificate, or split the Ingress class"
+        );
+        summary.input.not_converted(CRDS, &why);
+    }
+    let uses_sets = needed > MAX_LISTENERS || (objects.crds.has_listener_sets && !hosts.is_empty());
+
+    let mut gateway;
+    if uses_sets {
+        gateway = write_gateway(settings, wanted, &entries, uses_sets, objects);
+        gateway.listeners = listeners::write_to_sets(&gateway.key, hosts, objects, summary);
+    } else {
+        let mut written = listeners::write_to_gateway(wanted, &hosts, &mut entries, objects, summary);
+        gateway = write_gateway(settings, wanted, &entries, uses_sets, objects);
+        listeners::set_parent(&mut written, &gateway.key);
+        gateway.listeners = written;
+    }
+    gateway.has_default_listener = certificate.is_some();
+    gateway
+}
+
+/// Notes where the listeners of `gateway` select another host than nginx.
+fn note_differences(gateway: &Gateway, servers: &Servers<'_>, summary: &mut Summary) {
     // A client with a certificate has to send the server name to nginx too.
     let loses_clients = |host: &String| {
         servers
@@ -191,57 +248,55 @@ pub(super) fn write(
     if !gateway.listeners.is_empty() {
         let difference = "a request gets 404 or 421 on a connection with the SNI of another host";
         summary.controller.approximated("SNI", difference);
-        summary
-            .prerequisites
-            .push("ListenerSets need the CRDs of Gateway API 1.5 or newer".to_owned());
     }
-    gateway
 }
 
-/// Adds the Gateway, and a GatewayClass unless the options name one. Returns the Gateway's key.
+/// Adds the Gateway with `listeners`, and a GatewayClass unless the options name one. The result has no host yet.
 fn write_gateway(
     settings: &GatewaySettings<'_>,
-    default_certificate: Option<&ObjectKey>,
+    wanted: &ObjectKey,
+    listeners: &[Value],
+    uses_sets: bool,
     objects: &mut Objects,
-) -> ObjectKey {
+) -> Gateway {
     let GatewaySettings {
         class,
-        envoy_service,
+        service,
+        controller_name,
         controller: _,
         options,
     } = *settings;
-    let wanted = ObjectKey::new(&options.gateway_namespace, &gateway_name(class));
     let class_name = match &options.gateway_class {
         Some(name) => name.clone(),
         None => {
-            let spec = json!({"controllerName": Config::default().controller_name});
+            let spec = json!({"controllerName": controller_name});
             objects.add(Kind::GatewayClass, &ObjectKey::cluster("ingress"), None, spec)
         }
     };
 
-    let from_all = json!({"namespaces": {"from": "All"}});
-    let mut listeners = vec![json!({"name": HTTP, "protocol": "HTTP", "port": 80, "allowedRoutes": from_all})];
-    if let Some(secret) = default_certificate {
-        let tls = json!({"certificateRefs": [objects.refer(Kind::Gateway, &wanted, None, "Secret", secret)]});
-        listeners.push(json!({"name": HTTPS, "protocol": "HTTPS", "port": 443, "tls": tls, "allowedRoutes": from_all}));
-    }
-
     let infrastructure =
-        envoy_service.map(|service| json!({"parametersRef": write_envoy_proxy(&wanted, service, objects)}));
+        service.map(|service| json!({"parametersRef": write_envoy_proxy(wanted, &service.settings, objects)}));
     let spec = without_empty(json!({
         "gatewayClassName": class_name,
         "infrastructure": infrastructure,
-        "allowedListeners": from_all,
+        "allowedListeners": uses_sets.then(from_all_namespaces),
         "listeners": listeners,
     }));
-    let name = objects.add(Kind::Gateway, &wanted, None, spec);
+    let name = objects.add(Kind::Gateway, wanted, None, spec);
     objects.add_comment(
         Kind::Gateway,
         &wanted.namespace,
         &name,
         format!("For the Ingress class {class}"),
     );
-    ObjectKey::new(&wanted.namespace, &name)
+    Gateway {
+        key: ObjectKey::new(&wanted.namespace, &name),
+        is_plain_http: false,
+        has_default_listener: false,
+        listeners: BTreeMap::new(),
+        serving_listeners: BTreeMap::new(),
+        covering_hosts: BTreeSet::new(),
+    }
 }
 
 /// Adds the EnvoyProxy with the settings of the controller's Service, and returns the reference to it.
@@ -271,50 +326,6 @@ fn gateway_name(class: &str) -> String {
         "" => "nginx".to_owned(),
         name => name.to_owned(),
     }
-}
-
-/// The listener of `host`; `None` if it needs none of its own.
-fn host_listener<'s, 'a>(
-    host: &'s str,
-    server: &'s Server<'a>,
-    servers: &Servers<'_>,
-    default_certificate: Option<&'s ObjectKey>,
-) -> Option<HostListener<'s, 'a>> {
-    if host.is_empty() {
-        return None;
-    }
-    let is_below_wildcard = wildcards_above(host, servers)
-        .iter()
-        .any(|(_, above)| has_special_listener(above, default_certificate));
-    let needs_listener =
-        server.required_certificates().is_some() || (default_certificate.is_some() && is_below_wildcard);
-    let (source, secret) = if let Some((source, _)) = server.passthrough() {
-        (source, None)
-    } else if let Some((source, secret)) = &server.certificate
-        && (needs_listener || Some(secret) != default_certificate)
-    {
-        (*source, Some(secret))
-    } else if needs_listener {
-        // Only a listener of its own can ask for certificates, or keep its connections from that of a wildcard.
-        (*server.sources.first()?, default_certificate)
-    } else {
-        return None;
-    };
-    Some(HostListener {
-        host,
-        server,
-        source,
-        secret,
-    })
-}
-
-/// Whether the listener with the default certificate can't serve `server`.
-fn has_special_listener(server: &Server<'_>, default_certificate: Option<&ObjectKey>) -> bool {
-    let has_other_certificate = server
-        .certificate
-        .as_ref()
-        .is_some_and(|(_, secret)| Some(secret) != default_certificate);
-    has_other_certificate || server.required_certificates().is_some() || server.passthrough().is_some()
 }
 
 /// The Secret for the hosts without a certificate of their own; `None` if they don't answer on port 443.
@@ -362,90 +373,4 @@ fn default_certificate(
         summary.controller.approximated("default certificate", difference);
     }
     is_needed.then_some(placeholder)
-}
-
-/// Adds one ListenerSet for `hosts`, which all have the same source.
-fn write_listener_set(gateway: &mut Gateway, hosts: &[HostListener<'_, '_>], objects: &mut Objects) {
-    let Some(first) = hosts.first() else { return };
-    let ingress = first.source.ingress;
-
-    let mut listeners = Vec::new();
-    let mut names = Vec::new();
-    for (index, host) in hosts.iter().enumerate() {
-        let name = listener_name(host.host, index, &names);
-        listeners.push(listener(&name, host, objects));
-        names.push(name);
-    }
-
-    let parent = json!({"name": &*gateway.key.name, "namespace": &*gateway.key.namespace});
-    let spec = json!({"parentRef": parent, "listeners": listeners});
-    let set_name = objects.add(Kind::ListenerSet, &ingress.key, Some(&ingress.key), spec);
-    let set = ObjectKey::new(&ingress.key.namespace, &set_name);
-    copy_cert_manager_annotations(ingress, &set, objects);
-
-    for (host, name) in hosts.iter().zip(names) {
-        let listener = SetListener {
-            set: set.clone(),
-            name,
-            source: ingress.key.clone(),
-        };
-        gateway.listeners.insert(host.host.to_owned(), listener);
-    }
-}
-
-/// A listener is named after its host, or after its `index` if that name is too long or `taken`.
-fn listener_name(host: &str, index: usize, taken: &[String]) -> String {
-    let name = match host.strip_prefix("*.") {
-        Some(domain) => format!("wildcard-{domain}"),
-        None => host.to_owned(),
-    };
-    if name.len() > 253 || taken.contains(&name) {
-        return format!("host-{index}");
-    }
-    name
-}
-
-/// The entry of `host` in a ListenerSet.
-fn listener(name: &str, host: &HostListener<'_, '_>, objects: &mut Objects) -> Value {
-    let key = &host.source.ingress.key;
-    let (protocol, tls) = match host.secret {
-        Some(secret) => {
-            let reference = objects.refer(Kind::ListenerSet, key, Some(key), "Secret", secret);
-            ("HTTPS", json!({"certificateRefs": [reference]}))
-        }
-        None => ("TLS", json!({"mode": "Passthrough"})),
-    };
-
-    let sources = &host.server.sources;
-    let has_other_namespaces = sources
-        .iter()
-        .any(|source| source.ingress.key.namespace != key.namespace);
-    // A wildcard's listener also has the routes of the hosts below it that have none of their own.
-    let allowed_routes =
-        (has_other_namespaces || host.host.starts_with('*')).then(|| json!({"namespaces": {"from": "All"}}));
-    without_empty(json!({
-        "name": name,
-        "hostname": host.host,
-        "protocol": protocol,
-        "port": 443,
-        "tls": tls,
-        "allowedRoutes": allowed_routes,
-    }))
-}
-
-fn copy_cert_manager_annotations(ingress: &Ingress, set: &ObjectKey, objects: &mut Objects) {
-    let annotations: Map<String, Value> = ingress
-        .annotations
-        .iter()
-        .filter(|(name, _)| is_of_cert_manager(name))
-        .map(|(name, value)| (name.clone(), value.as_str().into()))
-        .collect();
-    if annotations.is_empty() {
-        return;
-    }
-    objects.edit(Kind::ListenerSet, &set.namespace, &set.name, |manifest| {
-        if let Some(Value::Object(metadata)) = manifest.object.get_mut("metadata") {
-            metadata.insert("annotations".to_owned(), annotations.into());
-        }
-    });
 }

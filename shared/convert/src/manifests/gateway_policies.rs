@@ -1,9 +1,11 @@
 //! The policies that give a whole Gateway the defaults of ingress-nginx, and those that ask for client certificates.
 
+use gateway_api::kubernetes::metadata::ObjectKey;
 use serde_json::{Value, json};
 
-use super::gateway::{Gateway, HTTP, SetListener};
+use super::gateway::Gateway;
 use super::headers::CLIENT_ADDRESS;
+use super::listeners::{HTTP, WrittenListener};
 use super::objects::{Kind, Objects, suffixed, without_empty};
 use super::route_policies::default_authorization;
 use crate::annotations::client_certificates::CHAIN_HEADER;
@@ -87,13 +89,15 @@ fn write_defaults(gateway: &Gateway, client: &ClientSettings<'_>, objects: &mut 
     add(
         Kind::ClientTrafficPolicy,
         key,
-        client.spec(whole_gateway.clone(), true, None),
+        client.spec(whole_gateway.clone(), !gateway.is_plain_http, None),
     );
-    add(
-        Kind::ClientTrafficPolicy,
-        &suffixed(key, HTTP),
-        client.spec(http_listener, false, None),
-    );
+    if !gateway.is_plain_http {
+        add(
+            Kind::ClientTrafficPolicy,
+            &suffixed(key, HTTP),
+            client.spec(http_listener, false, None),
+        );
+    }
     add(
         Kind::BackendTrafficPolicy,
         key,
@@ -113,15 +117,13 @@ fn write_client_validation(
     client: &ClientSettings<'_>,
     objects: &mut Objects,
 ) {
-    for (
-        host,
-        SetListener {
-            set,
-            name: listener,
+    for (host, listener) in &gateway.listeners {
+        let WrittenListener {
+            kind,
+            parent,
+            name: section_name,
             source,
-        },
-    ) in &gateway.listeners
-    {
+        } = listener;
         let Some(certificates) = servers.get(host).and_then(Server::required_certificates) else {
             continue;
         };
@@ -129,33 +131,52 @@ fn write_client_validation(
         // The policy gets the same source as the ListenerSet, so that it is printed and applied before that.
         let secret = objects.refer(
             Kind::ClientTrafficPolicy,
-            set,
-            Some(source),
+            parent,
+            source.as_ref(),
             "Secret",
             &certificates.secret,
         );
         let crl = certificates.has_crl.then(|| json!({"refs": [secret]}));
         let validation = without_empty(json!({"caCertificateRefs": [secret], "crl": crl}));
-        let target = section(Kind::ListenerSet.reference(&set.name), listener);
+        let target = section(kind.reference(&parent.name), section_name);
         let spec = client.spec(target, true, Some(validation));
-        let name = objects.add(Kind::ClientTrafficPolicy, set, Some(source), spec);
+        let name = objects.add(Kind::ClientTrafficPolicy, &policy_key(listener), source.as_ref(), spec);
 
         let comment = format!("The client certificates of {host}. It replaces the Gateway's policy.");
-        objects.add_comment(Kind::ClientTrafficPolicy, &set.namespace, &name, comment);
+        objects.add_comment(Kind::ClientTrafficPolicy, &parent.namespace, &name, comment);
     }
 }
 
 /// Adds a SecurityPolicy for each listener that passes TLS through.
 fn write_passthrough_policies(gateway: &Gateway, servers: &Servers<'_>, objects: &mut Objects) {
-    for (host, SetListener { set, name, source }) in &gateway.listeners {
+    for (host, listener) in &gateway.listeners {
+        let WrittenListener {
+            kind,
+            parent,
+            name,
+            source,
+        } = listener;
         if servers.get(host).and_then(Server::passthrough).is_none() {
             continue;
         }
-        let target = section(Kind::ListenerSet.reference(&set.name), name);
+        let target = section(kind.reference(&parent.name), name);
         let spec = json!({"targetRefs": [target], "authorization": {"defaultAction": "Allow"}});
-        let policy = objects.add(Kind::SecurityPolicy, &suffixed(set, "passthrough"), Some(source), spec);
+        let policy = objects.add(
+            Kind::SecurityPolicy,
+            &suffixed(&policy_key(listener), "passthrough"),
+            source.as_ref(),
+            spec,
+        );
         let comment = "Replaces the Gateway's policy, whose rule for an HTTP method would refuse every connection";
-        objects.add_comment(Kind::SecurityPolicy, &set.namespace, &policy, comment.to_owned());
+        objects.add_comment(Kind::SecurityPolicy, &parent.namespace, &policy, comment.to_owned());
+    }
+}
+
+/// The name for a policy of `listener`. That of the Gateway is taken by its defaults.
+fn policy_key(listener: &WrittenListener) -> ObjectKey {
+    match listener.kind {
+        Kind::Gateway => suffixed(&listener.parent, &listener.name),
+        _ => listener.parent.clone(),
     }
 }
 

@@ -5,6 +5,7 @@ mod forward_auth;
 pub(crate) mod gateway;
 mod gateway_policies;
 mod headers;
+mod listeners;
 pub mod objects;
 mod ranking;
 mod route_policies;

@@ -6,6 +6,8 @@ use gateway_api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use serde_json::{Map, Value, json};
 
+use crate::input::crds::CrdFeatures;
+
 /// The longest name before a number is appended.
 const MAX_NAME: usize = 240;
 
@@ -75,8 +77,13 @@ impl Kind {
     }
 
     /// The whole object of this kind with `spec` as its content.
-    fn object(self, key: &ObjectKey, spec: &Value) -> Value {
-        let (group, version, kind) = self.names();
+    fn object(self, key: &ObjectKey, spec: &Value, crds: CrdFeatures) -> Value {
+        let (group, mut version, kind) = self.names();
+        if self == Self::TlsRoute
+            && let Some(served) = crds.tls_route_version
+        {
+            version = served;
+        }
         let api_version = match group {
             "" => version.to_owned(),
             group => format!("{group}/{version}"),
@@ -101,13 +108,16 @@ pub(crate) struct Objects {
     manifests: BTreeMap<(Kind, ObjectKey), Manifest>,
     /// The application of each Ingress. Only an Ingress's own routes get its name.
     applications: BTreeMap<ObjectKey, ObjectKey>,
+    /// What the objects may use.
+    pub(super) crds: CrdFeatures,
 }
 
 impl Objects {
-    pub(crate) const fn new(applications: BTreeMap<ObjectKey, ObjectKey>) -> Self {
+    pub(crate) const fn new(applications: BTreeMap<ObjectKey, ObjectKey>, crds: CrdFeatures) -> Self {
         Self {
             manifests: BTreeMap::new(),
             applications,
+            crds,
         }
     }
 
@@ -118,7 +128,7 @@ impl Objects {
         let application = source.and_then(|source| self.applications.get(source));
         let manifest = self.manifests.entry((kind, key.clone())).or_insert_with(|| Manifest {
             comments: Vec::from_iter(source.map(|source| format!("From Ingress {source}"))),
-            object: kind.object(&key, &spec),
+            object: kind.object(&key, &spec, self.crds),
             application: application.cloned(),
             sources: BTreeSet::new(),
             stands_for: None,
@@ -170,6 +180,12 @@ impl Objects {
         if let Some(manifest) = self.manifests.get_mut(&(kind, ObjectKey::new(namespace, name))) {
             edit(manifest);
         }
+    }
+
+    /// Adds an HTTPRouteFilter, and returns the filter of a rule that refers to it.
+    pub(super) fn add_filter(&mut self, wanted: &ObjectKey, source: Option<&ObjectKey>, spec: Value) -> Value {
+        let name = self.add(Kind::HttpRouteFilter, wanted, source, spec);
+        json!({"type": "ExtensionRef", "extensionRef": Kind::HttpRouteFilter.reference(&name)})
     }
 
     /// A reference to the Service or Secret `target` from the object `referrer` of the kind `from`, with a ReferenceGrant

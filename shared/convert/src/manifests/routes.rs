@@ -101,6 +101,10 @@ pub(super) fn write(
         {
             redirected_hosts.push((host.as_str(), &source.ingress.key));
         }
+        for rule in rules.iter_mut().filter(|rule| rule.purpose == Purpose::RedirectToTls) {
+            let source = &rule.source.ingress.key;
+            rule.action = rules::redirect_to_tls(controller, source, Some(source), objects);
+        }
         if !server.is_alias {
             limit_to_one_label(host, &mut rules);
         }

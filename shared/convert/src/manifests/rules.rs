@@ -12,10 +12,15 @@ use crate::annotations::canary::{Canary, HeaderValue};
 use crate::controller::NginxController;
 use crate::input::services::ResolvedPort;
 use crate::nginx::patterns::{substitution, whole};
-use crate::nginx::reply::{RedirectParts, Reply};
+use crate::nginx::reply::{Kept, RedirectParts, Reply};
 use crate::nginx::servers::{Location, Server, Source, Target};
 use crate::nginx::variables;
 use crate::summary::Summary;
+
+// Format strings for the parts of a request that a redirect keeps.
+const HOST_WITHOUT_PORT: &str = r"%CEL(re.extract(request.host, r'^(.*?)(:[0-9]+)?$', r'\1'))%";
+const PATH_AND_QUERY: &str = "%REQ(:PATH)%";
+const QUERY: &str = r"%CEL(re.extract(request.path, r'^[^?]*(.*)', r'\1'))%";
 
 /// The listeners that a rule belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,7 +47,7 @@ pub(super) struct Rule<'a> {
     pub(super) schemes: Schemes,
     pub(super) policies: RoutePolicies,
     pub(super) matched: Value,
-    /// `filters` and `backendRefs`.
+    /// `filters` and `backendRefs`. A redirect to HTTPS gets them last, because most hosts share one.
     pub(super) action: Value,
 }
 
@@ -135,7 +140,7 @@ impl RuleWriter<'_> {
                 schemes: Schemes::Http,
                 policies: RoutePolicies::default(),
                 matched: matched(path, header),
-                action: redirect_to_tls(self.controller),
+                action: Value::Null,
             });
         }
         rules
@@ -211,11 +216,18 @@ impl RuleWriter<'_> {
     /// The filter that responds with `reply`: a RequestRedirect if possible, or else a direct response.
     fn reply_filter(&mut self, source: &ObjectKey, reply: &Reply) -> Value {
         match reply {
-            Reply::Redirect { status, url, kept: _ } => {
-                if let Some(parts) = reply.filter_parts() {
+            Reply::Redirect { status, url, kept } => {
+                if let Some(parts) = reply.filter_parts()
+                    && self.objects.crds.has_redirect_status(*status)
+                {
                     return redirect_filter(*status, parts);
                 }
-                self.redirect_with_location(source, *status, &variables::literal(url))
+                let of_request = match kept {
+                    Kept::Nothing => "",
+                    Kept::Query => QUERY,
+                    Kept::PathAndQuery => PATH_AND_QUERY,
+                };
+                self.redirect_with_location(source, *status, &(variables::literal(url) + of_request))
             }
             Reply::Respond {
                 status,
@@ -235,16 +247,12 @@ impl RuleWriter<'_> {
 
     /// The filter for a direct response whose Location is the format string `location`.
     fn redirect_with_location(&mut self, source: &ObjectKey, status: u16, location: &str) -> Value {
-        let response = json!({"statusCode": status, "header": {"set": [{"name": "Location", "value": location}]}});
-        self.extension(source, "redirect", json!({"directResponse": response}))
+        self.extension(source, "redirect", direct_redirect(status, location))
     }
 
     /// Adds an HTTPRouteFilter, and returns the filter that refers to it.
     fn extension(&mut self, source: &ObjectKey, suffix: &str, spec: Value) -> Value {
-        let name = self
-            .objects
-            .add(Kind::HttpRouteFilter, &suffixed(source, suffix), Some(source), spec);
-        json!({"type": "ExtensionRef", "extensionRef": Kind::HttpRouteFilter.reference(&name)})
+        self.objects.add_filter(&suffixed(source, suffix), Some(source), spec)
     }
 }
 
@@ -269,17 +277,34 @@ fn location_format(location: &Location<'_>, url: &str) -> String {
         .replace('%', r"\x25")
         .replace(' ', r"\x20");
     let url = substitution(url, groups);
-    let query = r"%CEL(re.extract(request.path, r'^[^?]*(.*)', r'\1'))%";
-    format!("%CEL(re.extract(request.url_path, r'(?i)^{pattern}', r'{url}'))%{query}")
+    format!("%CEL(re.extract(request.url_path, r'(?i)^{pattern}', r'{url}'))%{QUERY}")
 }
 
 pub(super) fn matched(path: &PathMatch, header: Option<Value>) -> Value {
     without_empty(json!({"path": path.to_json(), "headers": Vec::from_iter(header)}))
 }
 
-pub(super) fn redirect_to_tls(controller: &NginxController) -> Value {
-    let redirect = json!({"scheme": "https", "statusCode": controller.redirect_status});
-    json!({"filters": [{"type": "RequestRedirect", "requestRedirect": redirect}]})
+/// The action of a rule that redirects to HTTPS. `owner` is the Gateway, or the Ingress `source`.
+pub(super) fn redirect_to_tls(
+    controller: &NginxController,
+    owner: &ObjectKey,
+    source: Option<&ObjectKey>,
+    objects: &mut Objects,
+) -> Value {
+    let status = controller.redirect_status;
+    let filter = if objects.crds.has_redirect_status(status) {
+        json!({"type": "RequestRedirect", "requestRedirect": {"scheme": "https", "statusCode": status}})
+    } else {
+        // With 301, clients would repeat a POST as a GET.
+        let spec = direct_redirect(status, &format!("https://{HOST_WITHOUT_PORT}{PATH_AND_QUERY}"));
+        objects.add_filter(&suffixed(owner, "to-https"), source, spec)
+    };
+    json!({"filters": [filter]})
+}
+
+/// The `spec` of an HTTPRouteFilter that redirects to the format string `location`.
+fn direct_redirect(status: u16, location: &str) -> Value {
+    json!({"directResponse": {"statusCode": status, "header": {"set": [{"name": "Location", "value": location}]}}})
 }
 
 fn redirect_filter(status: u16, RedirectParts { origin, path }: RedirectParts) -> Value {

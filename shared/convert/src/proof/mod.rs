@@ -182,13 +182,18 @@ fn translate_part(
     }
     assumed::assume_ready_endpoints(&mut resources);
 
-    let config = Config {
+    let mut config = Config {
         backend_enabled: true,
         lua_enabled: true,
         extension_backends_enabled: true,
         input_lacks_control_plane: true,
         ..Config::default()
     };
+    for manifest in manifests {
+        if string_at(&manifest.object, "/kind") == "GatewayClass" {
+            string_at(&manifest.object, "/spec/controllerName").clone_into(&mut config.controller_name);
+        }
+    }
     gateway_pipeline::run(&resources, &config, &mut Cache::default())
 }
 

@@ -6,7 +6,9 @@
     reason = "a test may fail"
 )]
 
+mod crds;
 mod installations;
+mod load_balancers;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use proptest::prelude::*;
@@ -53,12 +55,16 @@ fn config(data: Value) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "ingress-nginx-controller"}, "data": data})
 }
 
-fn try_convert(objects: &[Value], options: &Options) -> Result<Conversion, SelectionError> {
+fn input_of(objects: &[Value]) -> Input {
     let mut input = Input::default();
     for object in objects {
         input.add(object.clone(), "default").unwrap();
     }
-    convert(&input, options)
+    input
+}
+
+fn try_convert(objects: &[Value], options: &Options) -> Result<Conversion, SelectionError> {
+    convert(&input_of(objects), options)
 }
 
 fn proof_of(conversion: &Conversion) -> Proof {
@@ -679,13 +685,16 @@ proptest! {
     fn generated_ingresses_behave_as_predicted_and_each_annotation_has_a_note(
         generated in prop::collection::vec(generated_ingress(), 1..4),
         options in generated_options(),
+        gateway_api_minor in select(&[2_u32, 7][..]),
     ) {
         let objects = Vec::from_iter(generated.iter().enumerate().map(|(index, (url, annotations, has_tls, is_exact))| {
             let object = ingress(&format!("i{index}"), url, annotations);
             let object = with(object, "/spec/rules/0/http/paths/0", "pathType", json!(if *is_exact { "Exact" } else { "Prefix" }));
             if *has_tls { with_tls(object) } else { object }
         }));
-        let conversion = try_convert(&objects, &options).unwrap();
+        let mut input = input_of(&objects);
+        input.set_gateway_api_minor(gateway_api_minor);
+        let conversion = convert(&input, &options).unwrap();
         assert_holds(&proof_of(&conversion));
         for (index, (_, annotations, _, _)) in generated.iter().enumerate() {
             for (name, _) in annotations {

@@ -103,7 +103,8 @@ impl CrdSchema {
         Some(Arc::new(Self::new(schema)))
     }
 
-    fn new(mut schema: Value) -> Self {
+    /// The schema with the OpenAPI v3 document `schema`, as a CRD has it for each version.
+    pub fn new(mut schema: Value) -> Self {
         if let Some(Value::Object(properties)) = schema.get_mut("properties") {
             properties.insert("metadata".to_owned(), metadata());
         }

@@ -1,6 +1,7 @@
 //! `convert`: what it reads from files and repositories, and what it writes.
 
 mod compare;
+mod decisions;
 mod input;
 mod output;
 mod protections;

@@ -1,23 +1,23 @@
 //! How clients reach a controller: its Services, as the EnvoyProxy of the new Gateway.
 
+mod annotations;
+mod names;
+pub(super) mod ports;
+
 use std::collections::BTreeMap;
 
 use gateway_documents::pointer::{items_at, string_at};
 use serde_json::{Value, json};
 
+use self::annotations::AnnotationMapper;
+use self::names::{AnnotationRole, role_of};
+use self::ports::ControllerPorts;
+use crate::manifests::gateway::{GatewayService, HttpsTraffic};
 use crate::manifests::objects::without_empty;
 use crate::summary::Notes;
-use crate::syntax::{contains_any, starts_with_any, texts_by_name};
+use crate::syntax::texts_by_name;
 
 const SUBJECT: &str = "Service";
-
-/// The beginnings of annotations that don't configure a load balancer.
-const BOOKKEEPING: &str = "meta.helm.sh/ helm.sh/ kubectl.kubernetes.io/ argocd.argoproj.io/ kustomize.toolkit.fluxcd.io/ \
-    config.kubernetes.io/ prometheus.io/ field.cattle.io/";
-
-/// Parts of the names of annotations that claim an address or a name, which two load balancers can't share.
-const CLAIMS: &str = "external-dns. loadbalancerips /ips -ipv4 -ipv6 -ip-addresses /ip-allocated eip-allocations pip-name \
-    dns-label load-balancer-name loadbalancer-name /name /hostname -id /id";
 
 /// A Service in front of a controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,6 +25,7 @@ pub(crate) struct ControllerService {
     name: String,
     kind: String,
     annotations: BTreeMap<String, String>,
+    ports: ControllerPorts,
     source_ranges: Vec<Value>,
     class: String,
     traffic_policy: String,
@@ -33,12 +34,19 @@ pub(crate) struct ControllerService {
 
 impl ControllerService {
     /// `spec` is that of a Service, or the values for one in the chart, which have the same names.
-    pub(super) fn new(name: String, kind: &str, mut annotations: BTreeMap<String, String>, spec: &Value) -> Self {
-        annotations.retain(|name, _| !starts_with_any(name, BOOKKEEPING));
+    pub(super) fn new(
+        name: String,
+        kind: &str,
+        mut annotations: BTreeMap<String, String>,
+        ports: ControllerPorts,
+        spec: &Value,
+    ) -> Self {
+        annotations.retain(|name, _| role_of(name) != Some(AnnotationRole::Bookkeeping));
         Self {
             name,
             kind: kind.to_owned(),
             annotations,
+            ports,
             source_ranges: items_at(spec, "/loadBalancerSourceRanges").to_vec(),
             class: string_at(spec, "/loadBalancerClass").to_owned(),
             traffic_policy: string_at(spec, "/externalTrafficPolicy").to_owned(),
@@ -65,16 +73,21 @@ impl ControllerService {
         };
         let name = format!("Service {}", string_at(object, "/metadata/name"));
         let annotations = texts_by_name(object, "/metadata/annotations");
-        Some(Self::new(name, kind, annotations, object.get("spec")?))
+        Some(Self::new(
+            name,
+            kind,
+            annotations,
+            ControllerPorts::from_service(object),
+            object.get("spec")?,
+        ))
     }
 
     /// How much it may keep clients out. Anything but a plain load balancer may.
     fn privacy(&self) -> (bool, bool, usize) {
         let says_internal = self.name.contains("internal")
-            || self
-                .annotations
-                .iter()
-                .any(|(name, value)| name.contains("internal") || value.eq_ignore_ascii_case("internal"));
+            || self.annotations.iter().any(|(name, value)| {
+                (name.contains("internal") && value != "false") || value.eq_ignore_ascii_case("internal")
+            });
         (says_internal, !self.source_ranges.is_empty(), self.annotations.len())
     }
 
@@ -82,10 +95,19 @@ impl ControllerService {
         self.kind == "LoadBalancer"
     }
 
-    /// `envoyService` of an EnvoyProxy, without the annotations that claim an address.
-    fn settings(&self) -> Value {
-        let mut annotations = self.annotations.clone();
-        annotations.retain(|name, _| !is_claim(name));
+    fn https_traffic(&self) -> HttpsTraffic {
+        let is_certificate = |name: &String| role_of(name) == Some(AnnotationRole::Certificate);
+        if self.ports.sends_https_as_http() {
+            HttpsTraffic::Decrypted
+        } else if self.annotations.keys().any(is_certificate) {
+            HttpsTraffic::Reencrypted
+        } else {
+            HttpsTraffic::Unchanged
+        }
+    }
+
+    /// `envoyService` of an EnvoyProxy.
+    fn settings(&self, annotations: &BTreeMap<String, String>) -> Value {
         let traffic_policy = match self.traffic_policy.as_str() {
             _ if self.kind == "ClusterIP" => None,
             "" => Some("Cluster"),
@@ -100,52 +122,44 @@ impl ControllerService {
         }))
     }
 
-    fn note(&self, notes: &mut Notes) {
+    fn convert(&self, notes: &mut Notes) -> GatewayService {
         let name = &self.name;
-        let claims: Vec<&str> = self
-            .annotations
-            .keys()
-            .map(String::as_str)
-            .filter(|name| is_claim(name))
-            .collect();
-        if !claims.is_empty() {
-            let why = format!(
-                "{name}: {} isn't copied, because two load balancers can't share it; choose another value",
-                claims.join(", ")
-            );
-            notes.not_converted(SUBJECT, &why);
-        }
+        let mapped = AnnotationMapper::map(&self.annotations, &self.ports);
+        let https = self.https_traffic();
+
+        let mut decisions = self.ports.differences();
         if self.has_fixed_address {
-            let why = format!("{name}: its fixed address isn't copied; choose another one in the same network");
-            notes.not_converted(SUBJECT, &why);
+            decisions.push("its fixed address isn't copied; choose another one in the same network".to_owned());
+        }
+        for decision in decisions.iter().chain(&mapped.decisions) {
+            notes.not_converted(SUBJECT, &format!("{name}: {decision}"));
         }
 
-        if self.annotations.len() > claims.len() || !self.source_ranges.is_empty() || !self.class.is_empty() {
-            let why = format!(
-                "{name}: its type, annotations, class and loadBalancerSourceRanges are copied to the EnvoyProxy; check \
-                 that the new load balancer is as internal as the old one, and has the same ports"
-            );
-            notes.not_converted(SUBJECT, &why);
-        } else {
-            let copied = format!("{name}: its type {} is copied to the EnvoyProxy", self.kind);
-            notes.approximated(SUBJECT, &copied);
+        let mut changes = vec![format!("its type {} is copied to the EnvoyProxy", self.kind)];
+        if !mapped.annotations.is_empty() || !self.source_ranges.is_empty() || !self.class.is_empty() {
+            changes
+                .push("its annotations, class and loadBalancerSourceRanges are copied, but not its labels".to_owned());
+        }
+        if https == HttpsTraffic::Decrypted {
+            changes.push("its load balancer terminates TLS, so the Gateway takes plain HTTP on port 443".to_owned());
+        }
+        for change in changes.iter().chain(&mapped.changes) {
+            notes.approximated(SUBJECT, &format!("{name}: {change}"));
+        }
+        GatewayService {
+            settings: self.settings(&mapped.annotations),
+            https,
         }
     }
 }
 
-fn is_claim(annotation: &str) -> bool {
-    let name = annotation.to_ascii_lowercase();
-    // These choose a network, and not an address in it.
-    contains_any(&name, CLAIMS) && !contains_any(&name, "subnet network vswitch internal acl-")
-}
-
-/// `envoyService` for a Gateway that is no easier to reach than the controller behind `services`; `None` if they are
+/// The Service for a Gateway that is no easier to reach than the controller behind `services`; `None` if they are
 /// unknown.
 pub(super) fn envoy_service(
     services: &[ControllerService],
     listens_on_nodes: bool,
     notes: &mut Notes,
-) -> Option<Value> {
+) -> Option<GatewayService> {
     if listens_on_nodes {
         let why = "the controller listens on the addresses of its nodes, and Envoy doesn't; choose a Service type or host \
                    ports in the EnvoyProxy";
@@ -155,10 +169,13 @@ pub(super) fn envoy_service(
         .iter()
         .max_by_key(|service| (service.is_load_balancer(), service.privacy()))
     else {
-        return listens_on_nodes.then(|| json!({"type": "ClusterIP"}));
+        return listens_on_nodes.then(|| GatewayService {
+            settings: json!({"type": "ClusterIP"}),
+            https: HttpsTraffic::Unchanged,
+        });
     };
 
-    chosen.note(notes);
+    let converted = chosen.convert(notes);
     for other in services
         .iter()
         .filter(|other| *other != chosen && other.kind != "ClusterIP")
@@ -169,5 +186,5 @@ pub(super) fn envoy_service(
         );
         notes.not_converted(SUBJECT, &why);
     }
-    Some(chosen.settings())
+    Some(converted)
 }
