@@ -6,6 +6,10 @@ use gateway_api::gateway_api::gateway_class::SupportedFeature;
 /// Supported only with the runtime flag `RouteHostnamePrecedence`.
 const HOSTNAME_PRECEDENCE: &str = "GatewayRouteHostnameIntersectionPrecedence";
 
+/// Supported only in GatewayNamespace mode: their conformance test looks for the proxies in the Gateway's namespace.
+const INFRASTRUCTURE: &str = "GatewayInfrastructure";
+const INFRASTRUCTURE_PROPAGATION: &str = "GatewayInfrastructurePropagation";
+
 /// The features, sorted. Conformance tests run for these by default. `GatewayInfrastructurePropagation`,
 /// `HTTPRouteRetry` and `HTTPRouteRetryBackendTimeout` are names that only Gateway API 1.6 and older use.
 const SUPPORTED: &[&str] = &[
@@ -22,8 +26,8 @@ const SUPPORTED: &[&str] = &[
     "GatewayFrontendClientCertificateValidationInsecureFallback",
     "GatewayHTTPListenerIsolation",
     "GatewayHTTPSListenerDetectMisdirectedRequests",
-    "GatewayInfrastructure",
-    "GatewayInfrastructurePropagation",
+    INFRASTRUCTURE,
+    INFRASTRUCTURE_PROPAGATION,
     "GatewayPort8080",
     HOSTNAME_PRECEDENCE,
     "GatewayStaticAddresses",
@@ -35,6 +39,7 @@ const SUPPORTED: &[&str] = &[
     "HTTPRouteBackendProtocolWebSocket",
     "HTTPRouteBackendRequestHeaderModification",
     "HTTPRouteBackendTimeout",
+    "HTTPRouteBackendURLRewrite",
     "HTTPRouteCORS",
     "HTTPRouteDestinationPortMatching",
     "HTTPRouteHostRewrite",
@@ -66,9 +71,11 @@ const SUPPORTED: &[&str] = &[
 
 /// The features in status form.
 pub(super) fn supported_features(config: &Config) -> Vec<SupportedFeature> {
-    let names = SUPPORTED
-        .iter()
-        .filter(|name| **name != HOSTNAME_PRECEDENCE || config.route_hostname_precedence);
+    let names = SUPPORTED.iter().filter(|name| match **name {
+        HOSTNAME_PRECEDENCE => config.route_hostname_precedence,
+        INFRASTRUCTURE | INFRASTRUCTURE_PROPAGATION => config.gateway_namespace_mode,
+        _ => true,
+    });
     names
         .map(|name| SupportedFeature {
             name: (*name).to_owned(),
@@ -88,6 +95,19 @@ mod tests {
                 ..Config::default()
             });
             assert_eq!(features.iter().any(|feature| feature.name == HOSTNAME_PRECEDENCE), on);
+        }
+    }
+
+    #[test]
+    fn infrastructure_is_only_claimed_in_gateway_namespace_mode() {
+        for on in [false, true] {
+            let features = supported_features(&Config {
+                gateway_namespace_mode: on,
+                ..Config::default()
+            });
+            for name in [INFRASTRUCTURE, INFRASTRUCTURE_PROPAGATION] {
+                assert_eq!(features.iter().any(|feature| feature.name == name), on, "{name}");
+            }
         }
     }
 
