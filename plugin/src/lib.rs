@@ -13,7 +13,6 @@ pub mod client;
 pub mod cluster;
 mod cluster_objects;
 pub mod commands;
-mod credentials;
 pub mod dashboard_proxy;
 pub mod egctl;
 mod fix_check;

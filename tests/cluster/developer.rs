@@ -59,7 +59,7 @@ impl Expected<'_> {
     }
 }
 
-async fn expect(kubectl: &Kubectl, command: &str, code: i32, texts: &[&str]) -> anyhow::Result<String> {
+pub(crate) async fn expect(kubectl: &Kubectl, command: &str, code: i32, texts: &[&str]) -> anyhow::Result<String> {
     Expected { command, code, texts }.wait_for(kubectl, "").await
 }
 

@@ -1,9 +1,8 @@
-//! Clusters and workstations that differ from the plain case: IP families, HTTP proxies, credential plugins, firewalls.
+//! Clusters and workstations that differ from the plain case: IP families, HTTP proxies, credential plugins.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Instant;
 
 use anyhow::{Context as _, ensure};
 use gateway_tests::wait;
@@ -94,9 +93,8 @@ async fn http_proxy() -> anyhow::Result<(String, Arc<AtomicUsize>)> {
     Ok((url, tunnels))
 }
 
-/// The plugin works through an HTTP proxy, runs a credential plugin once, takes a token for the agent, and falls back to a
-/// port-forward.
-pub(crate) async fn plugin_works_with_http_proxy_exec_credentials_and_port_forward(
+/// The plugin works through an HTTP proxy, runs a credential plugin once, and takes a token for the agent.
+pub(crate) async fn plugin_works_with_http_proxy_exec_credentials_and_agent_token(
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
@@ -179,7 +177,7 @@ pub(crate) async fn plugin_works_with_http_proxy_exec_credentials_and_port_forwa
         "the credential plugin ran {runs} times: {printed}"
     );
 
-    // Behind an authenticating proxy, the agent is shown a token that the cluster doesn't know.
+    // A token that the user has chosen for the agent has to be valid.
     let (is_fine, printed) = status(&usual, &[("KUBECTL_GATEWAY_AGENT_TOKEN", "of-a-proxy")]).await?;
     ensure!(!is_fine && printed.contains("--agent-token"), "{printed}");
     let (is_fine, printed) = status(&usual, &[("KUBECTL_GATEWAY_AGENT_TOKEN", &token)]).await?;
@@ -188,50 +186,6 @@ pub(crate) async fn plugin_works_with_http_proxy_exec_credentials_and_port_forwa
         .run(&["delete", "rolebinding", "reader", "-n", "quickstart"])
         .await?;
 
-    let route_api_to = async |port: u16| {
-        let patch = json!({"spec": {"ports": [{"port": 19010, "targetPort": port}]}}).to_string();
-        kubectl
-            .run(&[
-                "patch",
-                "service",
-                "envoy-gateway",
-                "-n",
-                CONTROL_PLANE,
-                "--field-manager=kubectl-gateway",
-                "-p",
-                &patch,
-            ])
-            .await
-    };
-    route_api_to(19011).await?;
-    wait::within(WAIT_TIMEOUT, "the changed port of the Service", async || {
-        let selector = "--selector=kubernetes.io/service-name=envoy-gateway";
-        let words = [
-            "get",
-            "endpointslices",
-            "-n",
-            CONTROL_PLANE,
-            selector,
-            "-o",
-            "jsonpath={.items[*].ports[*].port}",
-        ];
-        let ports = kubectl.run(&words).await?;
-        ensure!(
-            ports.contains("19011") && !ports.contains("19010"),
-            "the endpoints have the ports {ports}"
-        );
-        Ok(())
-    })
-    .await?;
-    let started = Instant::now();
-    let without_proxy = status(&usual, &[]).await;
-    println!(
-        "  answered through a port-forward after {:.1} s",
-        started.elapsed().as_secs_f32()
-    );
-    route_api_to(19010).await?;
-    let (is_fine, printed) = without_proxy?;
-    ensure!(is_fine, "without the Service: {printed}");
     Ok(())
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
+use gateway_agent_support::http_headers::AGENT_USER_AGENT;
 use gateway_agent_support::program::errors::error_text;
 use gateway_agent_support::program::private_files;
 use gateway_agent_support::program::tasks::spawn;
@@ -15,7 +16,7 @@ use gateway_tls_client::ByteStream;
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
-use hyper::header::HOST;
+use hyper::header::{HOST, USER_AGENT};
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use kube::api::Portforwarder;
@@ -306,6 +307,7 @@ impl AdminConnection {
             .method(method)
             .uri(path)
             .header(HOST, "localhost")
+            .header(USER_AGENT, AGENT_USER_AGENT)
             .body(Empty::new())?;
         Ok(self.sender.send_request(request).await?)
     }

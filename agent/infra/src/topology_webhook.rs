@@ -34,7 +34,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 /// The port it listens on, as in the webhook configuration.
-const PORT: u16 = 9443;
+pub const PORT: u16 = 9443;
 /// The path it serves.
 const PATH: &str = "/inject-pod-topology";
 /// The zone label of nodes, also used as the annotation on pods.

@@ -1,6 +1,6 @@
 //! Starts the agent's components in order and wires them together.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
@@ -36,7 +36,7 @@ use gateway_agent_infra::host::Host;
 use gateway_agent_infra::kube::watch_ready_pods;
 use gateway_agent_infra::remote;
 use gateway_agent_infra::remote::status::{RemoteResults, RemoteStatus};
-use gateway_agent_infra::topology_webhook::TopologyWebhook;
+use gateway_agent_infra::topology_webhook::{self, TopologyWebhook};
 use gateway_agent_provider::file::{LastValidFiles, ScanRequests};
 use gateway_agent_provider::{self as provider, LoadedObjects};
 use gateway_agent_support::cluster::replicas::ReplicaClient;
@@ -63,6 +63,7 @@ use super::history::HistoryHeir;
 use super::host::count_envoys;
 use super::listeners::{Listeners, local_address_of};
 use super::older_proxies;
+use super::tunnel_port::{self, LocalServers};
 use crate::admin::{self, AdminState};
 use crate::certificates::publisher::CaPublisher;
 use crate::certificates::secrets::CertificateSecrets;
@@ -112,6 +113,7 @@ impl<'s> Components<'s> {
             metrics,
             modules,
             health,
+            tunnel,
         } = listeners;
         let config = translation_config(settings, host, addresses.xds, modules.local_addr()?);
         let (mut this, mut outputs) = Self::new(settings, config).await?;
@@ -139,7 +141,11 @@ impl<'s> Components<'s> {
         this.heir = this.start_history(&evidence, host, peers.clone());
         this.start_paging(&evidence, cluster.as_ref());
         this.serve_api(api, evidence, cluster.as_ref(), &outputs)?;
-        this.serve_topology_webhook();
+        let webhook = this.serve_topology_webhook();
+        if let (Some(listener), Some(api)) = (tunnel, addresses.api.map(local_address_of)) {
+            let serving = tunnel_port::serve(listener, LocalServers { api, webhook }, this.stop.clone());
+            this.tasks.spawn_essential("tunnel port", serving);
+        }
         this.start_ca_publisher(cluster.as_ref());
         this.start_translation(modules, cluster.as_ref(), peers, outputs)?;
 
@@ -538,7 +544,8 @@ impl<'s> Components<'s> {
         Ok(())
     }
 
-    fn serve_topology_webhook(&self) {
+    /// Starts the webhook, if it is enabled, and returns its local address.
+    fn serve_topology_webhook(&self) -> Option<SocketAddr> {
         if let Some(cluster) = &self.settings.cluster
             && let Some(client) = &self.client
             && let Some(certificates) = &self.settings.certificates
@@ -551,7 +558,9 @@ impl<'s> Components<'s> {
                 &self.tasks,
                 &self.stop,
             );
+            return Some((Ipv4Addr::LOCALHOST, topology_webhook::PORT).into());
         }
+        None
     }
 
     /// Keeps the published CA equal to that of our Secret.

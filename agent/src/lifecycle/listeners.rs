@@ -6,6 +6,7 @@ use anyhow::Context as _;
 use gateway_agent_support::program::sockets;
 use tokio::net::TcpListener;
 
+use super::tunnel_port;
 use crate::program::settings::Settings;
 
 /// The agent's bound addresses, including ports that the OS assigned.
@@ -30,6 +31,7 @@ pub(super) struct Listeners {
     pub(super) metrics: Option<TcpListener>,
     pub(super) modules: TcpListener,
     pub(super) health: Option<TcpListener>,
+    pub(super) tunnel: Option<TcpListener>,
 }
 
 impl Listeners {
@@ -48,6 +50,7 @@ impl Listeners {
             metrics: optional(settings.metrics_address, "the metrics server", "--metrics-address").await?,
             modules: settings.externals.bind().await?,
             health: optional(settings.health_address, "the health probe server", "--health-address").await?,
+            tunnel: tunnel_port::listen(settings.tunnel_address).await,
         })
     }
 
@@ -76,7 +79,7 @@ async fn optional(address: Option<SocketAddr>, what: &str, flag: &str) -> anyhow
     bind(address, what, flag).await.map(Some)
 }
 
-/// The address at which Envoys on this host reach a server bound to `address`.
+/// The address at which clients on this host reach a server bound to `address`.
 pub(super) fn local_address_of(address: SocketAddr) -> SocketAddr {
     let ip = if address.ip().is_unspecified() {
         Ipv4Addr::LOCALHOST.into()

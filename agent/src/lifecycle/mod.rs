@@ -6,6 +6,7 @@ mod host;
 mod listeners;
 mod older_proxies;
 pub mod rate_limit;
+mod tunnel_port;
 
 use std::path::PathBuf;
 use std::time::Duration;

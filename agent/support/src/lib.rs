@@ -2,6 +2,7 @@
 
 pub mod cluster;
 pub mod grpc_client;
+pub mod http_headers;
 pub mod metrics;
 pub mod program;
 pub mod serving;

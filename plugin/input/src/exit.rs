@@ -94,8 +94,8 @@ pub enum FailureCause {
     Forbidden(String),
     /// The API server responded with 404.
     NotFound,
-    /// The agent rejected the user's client certificate.
-    CertificateRejected,
+    /// The agent runs, but doesn't accept the credentials that the API server accepts.
+    NotAuthenticated,
     /// The agent denied the query, because the user lacks an RBAC permission.
     QueryDenied,
 }

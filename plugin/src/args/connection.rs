@@ -69,6 +69,11 @@ impl Default for ConnectionFlags {
 }
 
 impl ConnectionFlags {
+    /// The token for the agent. An empty variable counts as unset.
+    pub fn agent_token(&self) -> Option<&str> {
+        self.agent_token.as_deref().filter(|token| !token.is_empty())
+    }
+
     /// Whether a flag says that a cluster is meant.
     pub const fn names_a_cluster(&self) -> bool {
         let Self {

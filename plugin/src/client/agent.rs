@@ -17,7 +17,7 @@ use gateway_inspect::levels::LogLevelList;
 use gateway_inspect::resources::ResourceList;
 use gateway_inspect::timeline::{Observation, RowKind, Timeline};
 use gateway_inspect::traffic::{Sample, UnresponsiveProxy};
-use gateway_plugin_input::exit::{ASK_FOR_PERMISSION, Exit, Failure, FailureCause};
+use gateway_plugin_input::exit::{Exit, Failure, FailureCause};
 use gateway_preview::report::Preview;
 use gateway_proto::v1::agent_client::AgentClient;
 use gateway_proto::v1::inspect_client::InspectClient;
@@ -35,17 +35,17 @@ use gateway_trace::request::Request as Traced;
 use hyper_util::rt::TokioIo;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use tokio_rustls::rustls::{self, AlertDescription};
 use tonic::metadata::{KeyAndValueRef, MetadataMap};
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status, Streaming};
 
+use super::agent_errors::{connection_failure, is_connection_error, refused};
 use super::location::{AgentLocation, local, url};
 use super::queries::{Queries, manifest, needs_agent};
 use crate::args::connection::ConnectionFlags;
-use crate::cluster::{self, Cluster, error_chain};
+use crate::cluster::{self, Cluster, PLUGIN_USER_AGENT, error_chain};
 use crate::tunnel;
 
 /// The maximum size of a response, in bytes. Thousands of rows take a few MiB.
@@ -150,8 +150,14 @@ impl Queries for RunningAgent<'_> {
     }
 
     fn version(&self) -> Result<VersionResponse, Failure> {
-        let response = self.call(|mut client| async move { client.version(VersionRequest {}).await })?;
-        Ok(response.into_inner())
+        let mut response = self.call(|mut client| async move { client.version(VersionRequest {}).await });
+        if let (Err(failure), AgentLocation::Cluster { namespace }) = (&response, &self.location)
+            && failure.cause() == Some(&FailureCause::NotAuthenticated)
+        {
+            response =
+                cluster::block_on(self.with_timeout(Duration::ZERO, self.version_without_credentials(namespace)));
+        }
+        Ok(response?.into_inner())
     }
 
     fn resources(&self, request: ResourcesRequest) -> Result<ResourceList, Failure> {
@@ -226,27 +232,44 @@ impl RunningAgent<'_> {
         Ok((reports, freshness))
     }
 
-    /// Why the agent can't be reached; `None` if it responds, even with a refusal.
-    pub(super) fn unreachable_reason(&self) -> Option<Failure> {
-        let failure = cluster::block_on(self.with_timeout(Duration::ZERO, self.ping())).err()?;
-        let Failure::Message { exit, cause, .. } = &failure else {
+    /// Why the agent can't be reached, or can't authenticate the kubeconfig's user. `None` if it can, even if it then
+    /// denies every query.
+    pub(super) fn why_unusable(&self) -> Option<Failure> {
+        let failure = cluster::block_on(self.with_timeout(Duration::ZERO, self.authenticate())).err()?;
+        let Failure::Message { exit, .. } = &failure else {
             return None;
         };
-        // An agent that rejects the client certificate is running.
-        let is_unreachable =
-            matches!(exit, Exit::Undetermined | Exit::TimedOut) && *cause != Some(FailureCause::CertificateRejected);
-        is_unreachable.then_some(failure)
+        matches!(exit, Exit::Undetermined | Exit::TimedOut).then_some(failure)
     }
 
-    /// Sends a request, and fails only if no response arrives.
-    async fn ping(&self) -> Result<(), Failure> {
-        let mut client = AgentClient::new(self.connect().await?);
-        match client.version(VersionRequest {}).await {
-            Err(status) if matches!(status.code(), Code::Unknown | Code::Unavailable | Code::Cancelled) => {
-                Err(connection_failure(&self.location.to_string(), &status))
+    /// Sends a query without a kind. Agents of every release authenticate it, and then refuse it at no cost.
+    async fn authenticate(&self) -> Result<(), Failure> {
+        let request = ExplainRequest {
+            targets: vec![Target::default()],
+            ..ExplainRequest::default()
+        };
+        let Err(status) = AgentClient::new(self.connect().await?).explain(request).await else {
+            return Ok(());
+        };
+        match status.code() {
+            // A token that the user has chosen for the agent has no substitute.
+            Code::Unauthenticated if self.connection.agent_token().is_some() => Ok(()),
+            Code::Unauthenticated | Code::Unknown | Code::Unavailable | Code::Cancelled => {
+                Err(self.failure_from_status(&status))
             }
-            Ok(_) | Err(_) => Ok(()),
+            _ => Ok(()),
         }
+    }
+
+    /// The version of the agent in `namespace`, for a user whose client certificate it rejects.
+    async fn version_without_credentials(&self, namespace: &str) -> Result<Response<VersionResponse>, Failure> {
+        let cluster = Cluster::connect(self.connection).await?;
+        let tunnel = tunnel::open_anonymous(&cluster, namespace).await?;
+        let mut client = AgentClient::new(tunnel_channel(tunnel, &self.location).await?);
+        client
+            .version(VersionRequest {})
+            .await
+            .map_err(|status| self.failure_from_status(&status))
     }
 
     /// Asks the agent to send `request` through one proxy, or through all.
@@ -340,7 +363,7 @@ impl RunningAgent<'_> {
 
     /// Turns an error status from the agent into a failure with hints.
     fn failure_from_status(&self, status: &Status) -> Failure {
-        refused(&self.location, status)
+        refused(&self.location, self.connection, status)
     }
 
     /// Connects to the agent. The returned service adds the caller's credentials to each request.
@@ -360,7 +383,7 @@ impl RunningAgent<'_> {
             AgentLocation::Cluster { namespace } => {
                 let cluster = Cluster::connect(self.connection).await?;
                 let (tunnel, identity) = tunnel::open(&cluster, namespace).await?;
-                return Ok((tunnel_channel(tunnel).await?, identity));
+                return Ok((tunnel_channel(tunnel, &self.location).await?, identity));
             }
             AgentLocation::Bundle(name) => return Err(needs_agent(name)),
         };
@@ -556,11 +579,13 @@ pub(crate) fn target(kind: ExplainKind, namespace: &str, name: Option<&str>) -> 
 async fn plaintext_channel(addresses: &[String]) -> Result<Channel, Failure> {
     let mut failed_attempts = Vec::new();
     for address in addresses {
-        let endpoint = Endpoint::from_shared(url(address)).map_err(|_| {
-            Failure::usage(format!(
-                "`{address}` is not a valid address; use HOST:PORT or a socket path"
-            ))
-        })?;
+        let endpoint = Endpoint::from_shared(url(address))
+            .and_then(|endpoint| endpoint.user_agent(PLUGIN_USER_AGENT))
+            .map_err(|_| {
+                Failure::usage(format!(
+                    "`{address}` is not a valid address; use HOST:PORT or a socket path"
+                ))
+            })?;
         match endpoint.connect().await {
             Ok(channel) => return Ok(channel),
             Err(error) => failed_attempts.push(format!("{address} ({})", error_chain(&error))),
@@ -577,7 +602,7 @@ async fn plaintext_channel(addresses: &[String]) -> Result<Channel, Failure> {
 }
 
 /// A channel over a tunnel. It can't reconnect once the tunnel closes.
-async fn tunnel_channel(tunnel: tunnel::Tunnel) -> Result<Channel, Failure> {
+async fn tunnel_channel(tunnel: tunnel::Tunnel, location: &AgentLocation) -> Result<Channel, Failure> {
     let mut tunnel = Some(TokioIo::new(tunnel));
     let connector = tower::service_fn(move |_| {
         // Only the first connection gets the tunnel.
@@ -587,49 +612,11 @@ async fn tunnel_channel(tunnel: tunnel::Tunnel) -> Result<Channel, Failure> {
         std::future::ready(connection)
     });
     Endpoint::from_static("http://envoy-gateway")
+        .user_agent(PLUGIN_USER_AGENT)
+        .map_err(|error| connection_failure(location, &error))?
         .connect_with_connector(connector)
         .await
-        .map_err(|error| connection_failure("the agent doesn't respond", &error))
-}
-
-/// Whether the connection failed. A status that the agent sent has no source.
-fn is_connection_error(status: &Status) -> bool {
-    std::error::Error::source(status).is_some()
-}
-
-/// Turns an error status from the agent into a failure with hints.
-fn refused(location: &AgentLocation, status: &Status) -> Failure {
-    let message = status.message();
-    let undetermined = |problem: &str| Failure::new(Exit::Undetermined, format!("{location} {problem}"));
-    match status.code() {
-        Code::InvalidArgument => Failure::usage(message),
-        Code::DeadlineExceeded => Failure::new(Exit::TimedOut, format!("{location}: {message}")),
-        Code::PermissionDenied => undetermined(&format!("denied the request: {message}"))
-            .hint("the agent only shows objects that your RBAC permissions let you read: check with kubectl auth can-i")
-            .hint(ASK_FOR_PERMISSION)
-            .caused_by(FailureCause::QueryDenied),
-        // The API server has just accepted the same credentials.
-        Code::Unauthenticated if matches!(location, AgentLocation::Cluster { .. }) => {
-            let cause = "the API server accepts your kubeconfig, so a proxy in front of it, such as Rancher, \
-                         probably authenticates you";
-            undetermined(&format!("can't authenticate you: {message}"))
-                .hint(cause)
-                .hint(tunnel::USE_AGENT_TOKEN)
-        }
-        Code::Unauthenticated => undetermined(&format!("can't authenticate you: {message}"))
-            .hint("log in again, or choose another user: --context, --user"),
-        Code::Unknown | Code::Unavailable | Code::Cancelled if error_chain(status).contains("UnknownCA") => {
-            undetermined("rejects your client certificate: the cluster's CA didn't sign it")
-                .hint(tunnel::USE_AGENT_TOKEN)
-        }
-        Code::Unimplemented => undetermined("doesn't support this query")
-            .hint("the agent may be older than the plugin: check with `kubectl gateway version`"),
-        _ if is_connection_error(status) => {
-            undetermined(&format!("closed the connection before it responded: {message}"))
-                .hint("it may be restarting: try again")
-        }
-        _ => Failure::new(Exit::Undetermined, format!("{location}: {message}")),
-    }
+        .map_err(|error| connection_failure(location, &error))
 }
 
 /// Parses a JSON response, which must be in a known version.
@@ -638,17 +625,4 @@ fn parse_response<T: DeserializeOwned>(json: &[u8]) -> Result<T, Failure> {
         Failure::new(Exit::Undetermined, format!("can't parse the agent's response: {error}"))
             .hint("the agent and plugin versions may differ: check with `kubectl gateway version`")
     })
-}
-
-/// The failure of a connection to the agent. Its message starts with `context`.
-fn connection_failure(context: &str, error: &(dyn std::error::Error + 'static)) -> Failure {
-    let why = error_chain(error);
-    let failure = Failure::new(Exit::Undetermined, format!("{context}: {why}"));
-    // h2 gives its streams only the text of an IO error, so the alert can't be found by its type.
-    let alert = rustls::Error::AlertReceived(AlertDescription::UnknownCA);
-    if why.contains(&alert.to_string()) {
-        failure.caused_by(FailureCause::CertificateRejected)
-    } else {
-        failure
-    }
 }

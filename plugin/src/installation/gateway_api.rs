@@ -18,7 +18,7 @@ use tonic::codegen::http::{Request, Response, StatusCode, Uri};
 use super::objects::annotation;
 use super::version::{self, Version};
 use crate::args::installation::install::Channel;
-use crate::cluster::{error_chain, proxy_for};
+use crate::cluster::{error_chain, web_client_config};
 
 /// The version that is installed by default.
 pub const VERSION: &str = "v1.7.0";
@@ -248,12 +248,7 @@ impl Download<'_> {
 
     /// Sends one request, through the proxy that the environment selects.
     async fn get(&self, uri: &Uri) -> Result<Response<Body>, Failure> {
-        let mut root = uri.clone().into_parts();
-        root.path_and_query = Some(PathAndQuery::from_static("/"));
-        let root = Uri::from_parts(root).map_err(|_| self.failure("invalid URL"))?;
-
-        let mut config = kube::Config::new(root);
-        config.proxy_url = proxy_for(&config.cluster_url)?;
+        let config = web_client_config(uri)?;
         let client = kube::Client::try_from(config).map_err(|error| self.failure(&error_chain(&error)))?;
 
         let path = uri.path_and_query().map_or("/", PathAndQuery::as_str);

@@ -3,15 +3,16 @@
 use std::io;
 use std::net::IpAddr;
 use std::sync::OnceLock;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use bytes::Bytes;
+use gateway_agent_support::http_headers::{AGENT_USER_AGENT, retry_after};
 use gateway_agent_support::tls::client::root_cause;
 use gateway_ir::values::http_proxy::HttpProxies;
 use gateway_tls_client::{Trust, authorities, client};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::{Body as _, Incoming};
-use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue, LOCATION, RETRY_AFTER, USER_AGENT};
+use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue, LOCATION, USER_AGENT};
 use hyper::{Request, Response, StatusCode, Uri};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::{HttpConnector, HttpInfo};
@@ -24,8 +25,6 @@ use super::FetchError;
 use super::allowed_addresses::{AllowedAddresses, FetchLimits, Resolver, check};
 use super::proxy::{self, CONNECT_TIMEOUT, secured};
 
-/// Our `User-Agent`. Some firewalls block requests without one.
-const AGENT_NAME: &str = concat!("gateway-agent/", env!("CARGO_PKG_VERSION"));
 /// The maximum number of redirects for one request.
 const MAX_REDIRECTS: usize = 10;
 /// How long a server may send nothing. A request that hangs would delay the retry.
@@ -94,7 +93,7 @@ impl FetchClient {
         mut headers: HeaderMap,
         registry: Option<RegistryRules>,
     ) -> Result<Response<Incoming>, FetchError> {
-        headers.insert(USER_AGENT, HeaderValue::from_static(AGENT_NAME));
+        headers.insert(USER_AGENT, HeaderValue::from_static(AGENT_USER_AGENT));
         let is_verified = registry.is_some_and(|registry| registry.is_verified);
         let mut plain_text = registry.map_or(AllowedAddresses::Anywhere, |registry| registry.plain_text);
         for _ in 0..=MAX_REDIRECTS {
@@ -260,16 +259,6 @@ pub(super) fn expect_ok(response: &Response<Incoming>) -> Result<(), FetchError>
         status if status.is_server_error() => Err(FetchError::Transient(words())),
         _ => Err(FetchError::Permanent(words())),
     }
-}
-
-/// The wait that `Retry-After` asks for, in seconds or as a date. Without a usable one, our own backoff applies.
-fn retry_after(headers: &HeaderMap) -> Option<Duration> {
-    let value = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
-    if let Ok(seconds) = value.parse() {
-        return Some(Duration::from_secs(seconds));
-    }
-    let date = httpdate::parse_http_date(value).ok()?;
-    date.duration_since(SystemTime::now()).ok()
 }
 
 /// Reads a small response body into memory, up to the size limit.

@@ -29,7 +29,7 @@ use tokio_util::task::AbortOnDropHandle;
 pub const PROTOCOL: &str = "gateway-agent";
 
 /// The first byte of a TLS connection.
-const TLS_HANDSHAKE: u8 = 0x16;
+pub const TLS_HANDSHAKE: u8 = 0x16;
 
 /// A connection to the API, direct or tunneled.
 pub type ApiConnection = TlsConnection<Box<dyn ByteStream>>;

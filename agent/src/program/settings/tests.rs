@@ -54,6 +54,15 @@ fn the_command_line_wins_over_the_file_and_the_file_over_defaults() {
 }
 
 #[test]
+fn tunnel_port_exposes_neither_a_confined_nor_an_unauthenticated_api() {
+    let in_cluster = |arguments: &[&str]| settings("kind: EnvoyGateway\n", arguments).unwrap().tunnel_address;
+    assert_eq!(in_cluster(&[]), Some("[::]:10250".parse().unwrap()));
+    assert_eq!(in_cluster(&["--api-address", "127.0.0.1:19010"]), None);
+    assert_eq!(settings(STANDALONE, &[]).unwrap().tunnel_address, None);
+    assert!(settings(STANDALONE, &["--tunnel-address", "127.0.0.1:10250"]).is_err());
+}
+
+#[test]
 fn empty_configuration_defaults_to_the_kubernetes_provider() {
     let cluster = settings("kind: EnvoyGateway\n", &[]).unwrap();
     assert!(cluster.cluster.is_some() && cluster.host.is_none());

@@ -26,6 +26,7 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request};
 
+use crate::http_headers::AGENT_USER_AGENT;
 use crate::program::errors::error_text;
 use crate::program::tasks::spawn;
 use crate::tls::generate::SERVICE;
@@ -141,6 +142,7 @@ impl ReplicaClient {
 
         let request = hyper::Request::get(path)
             .header("host", SERVICE)
+            .header("user-agent", AGENT_USER_AGENT)
             .body(Empty::<Bytes>::new())?;
         let response = tokio::time::timeout(TRANSFER_TIMEOUT, sender.send_request(request)).await;
         Ok(response.context("no response from its Wasm module server")??)
@@ -160,6 +162,7 @@ impl ReplicaClient {
             std::future::ready(stream)
         });
         Ok(Endpoint::from_static("http://envoy-gateway")
+            .user_agent(AGENT_USER_AGENT)?
             .connect_with_connector(connector)
             .await?)
     }

@@ -24,6 +24,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
 use super::settings::{RetrySettings, ServerAddress, ServerSettings, ServerTls};
+use crate::http_headers::AGENT_USER_AGENT;
 use crate::tls::client::root_cause;
 
 /// The gRPC service that extension servers implement.
@@ -99,7 +100,9 @@ impl GrpcClient {
             let tls = tls.clone();
             async move { open_stream(&address, tls).await.map(TokioIo::new) }
         };
-        let endpoint = Endpoint::from_shared(origin)?.connect_timeout(CONNECT_TIMEOUT);
+        let endpoint = Endpoint::from_shared(origin)?
+            .user_agent(AGENT_USER_AGENT)?
+            .connect_timeout(CONNECT_TIMEOUT);
         Ok(Self {
             channel: endpoint.connect_with_connector_lazy(tower::service_fn(connect)),
             retry: retry.clone(),

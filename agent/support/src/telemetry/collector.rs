@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::header::CONTENT_TYPE;
+use hyper::header::{CONTENT_TYPE, USER_AGENT};
 use hyper::{Request, Uri};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -15,6 +15,7 @@ use tracing::{debug, info, warn};
 use super::settings::{Protocol, Sink};
 use crate::grpc_client::connection::{GrpcClient, TlsSecrets, error_message};
 use crate::grpc_client::settings::{ServerAddress, ServerSettings};
+use crate::http_headers::AGENT_USER_AGENT;
 use crate::tls::client::root_cause;
 
 /// The maximum size of an HTTP response, in bytes.
@@ -130,6 +131,7 @@ impl Collector {
 async fn post(client: &Client<HttpConnector, Full<Bytes>>, url: &Uri, body: Bytes) -> Result<Bytes, String> {
     let request = Request::post(url)
         .header(CONTENT_TYPE, "application/x-protobuf")
+        .header(USER_AGENT, AGENT_USER_AGENT)
         .body(Full::new(body));
     let request = request.map_err(|error| error.to_string())?;
     let response = client.request(request).await.map_err(|error| root_cause(&error))?;

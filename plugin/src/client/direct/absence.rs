@@ -3,7 +3,7 @@
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::names::{AUTHORITY_CONFIG_MAP, CONTROL_PLANE};
-use gateway_plugin_input::exit::{Exit, Failure};
+use gateway_plugin_input::exit::{Exit, Failure, FailureCause};
 
 use crate::cluster::Cluster;
 use crate::installation::live::object;
@@ -16,6 +16,13 @@ pub(in crate::client) struct AgentAbsence {
     pub(in crate::client) failure: Failure,
     /// Whether the controller is an agent, rather than Envoy Gateway or unknown.
     pub(in crate::client) is_installed: bool,
+}
+
+impl AgentAbsence {
+    /// Whether an agent is installed, and may have stopped or hang.
+    pub(super) fn is_unresponsive(&self) -> bool {
+        self.is_installed && self.failure.cause() != Some(&FailureCause::NotAuthenticated)
+    }
 }
 
 /// Why there is no agent in `namespace`; `None` if one is installed. It doesn't wait for any pod.

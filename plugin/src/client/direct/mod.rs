@@ -2,6 +2,7 @@
 
 pub(super) mod absence;
 mod joined_graph;
+mod log_sources;
 mod proxies;
 mod service;
 #[cfg(test)]
@@ -24,9 +25,10 @@ use gateway_evidence::live::{
 };
 use gateway_findings::extension_kind::parse_type_and_name;
 use gateway_findings::query::{ExplainKind, ExplainQuery};
-use gateway_findings::report::{Report, ReportSource, ReportedObject};
+use gateway_findings::report::{LayerName, Report, ReportSource, ReportedObject};
 use gateway_findings::words::list;
 use gateway_graph::{Graph, ReadableObjects, Selection};
+use gateway_inspect::access_log::AccessLogSetup;
 use gateway_inspect::levels::LogLevelList;
 use gateway_inspect::resources::ResourceList;
 use gateway_inspect::traffic::UnresponsiveProxy;
@@ -39,7 +41,7 @@ use gateway_pipeline::PipelineOutput;
 use gateway_plugin_input::exit::{Exit, Failure};
 use gateway_preview::report::Preview;
 use gateway_proto::v1::{
-    BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
+    BootstrapRequest, GraphRequest, LogLevelsRequest, Pods, ProxiesRequest, RepresentationRequest, ResourcesRequest,
     StatusRequest, Target, VersionResponse,
 };
 use gateway_reports::direct::reading::{ClusterRead, ObjectId};
@@ -55,6 +57,7 @@ use serde_json::Value;
 
 use self::absence::AgentAbsence;
 use self::translated_cluster::TranslatedCluster;
+use super::agent::Freshness;
 use super::local;
 use super::queries::{Queries, manifest};
 use crate::args::source::AgentFlags;
@@ -194,6 +197,45 @@ impl<'a> DirectClient<'a> {
             previewed.source = self.source(&loaded, unknown);
         }
         Ok(previewed)
+    }
+
+    /// Reads the cluster again, and explains objects. The reports are current once the controller has written the status
+    /// of each object. One that attaches to nothing may never get a status.
+    pub(super) fn poll(&self, questions: &[ExplainQuery]) -> Result<(Vec<Report>, Freshness), Failure> {
+        self.clear_cache();
+        let reports = self.explain(questions)?;
+        let loaded = self.loaded(Vec::new(), &[])?;
+
+        let mut freshness = Freshness::Current;
+        for (ExplainQuery { kind, key, all: _ }, report) in questions.iter().zip(&reports) {
+            let is_unattached = report
+                .first_broken()
+                .is_some_and(|layer| layer.name == LayerName::Attachment);
+            let gets_status = !is_unattached && !matches!(kind, ExplainKind::Used(_));
+            if gets_status && !loaded.has_current_status(&(kind.row(), key.clone())) {
+                freshness = Freshness::Behind(format!("{} has no status for its current generation", report.object));
+                break;
+            }
+        }
+        Ok((reports, freshness))
+    }
+
+    /// The proxy pods that serve `target`, or all, and the settings of their access logs.
+    ///
+    /// # Errors
+    /// When there are none, or what decides them couldn't be read.
+    pub(crate) fn log_sources(&self, target: Option<&Target>) -> Result<Vec<(Pods, AccessLogSetup)>, Failure> {
+        let targets = Vec::from_iter(target.cloned());
+        let namespace = target
+            .map(|target| &target.namespace)
+            .filter(|namespace| !namespace.is_empty());
+        let (loaded, filter) = self.selected(&targets, namespace, "")?;
+        log_sources::find(&loaded, &filter).map_err(|why| {
+            Failure::new(
+                Exit::Undetermined,
+                format!("can't find the proxies without the agent: {why}"),
+            )
+        })
     }
 
     /// The failure of a query that needs an agent.
@@ -341,7 +383,7 @@ impl<'a> DirectClient<'a> {
         let answers = cluster::block_on(async {
             let cluster = Cluster::connect(&self.flags.connection).await?;
             let queries = concurrently(&new_fleets, |(fleet, snapshot)| {
-                proxies::query_fleet(&cluster, loaded, fleet, &snapshot.table, self.absence.is_installed)
+                proxies::query_fleet(&cluster, loaded, fleet, &snapshot.table, self.absence.is_unresponsive())
             });
             Ok(queries.await)
         })?;

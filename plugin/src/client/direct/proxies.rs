@@ -24,7 +24,7 @@ use gateway_xds::table::{ResourceType, XdsResources};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::HOST;
+use hyper::header::{HOST, USER_AGENT};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use k8s_openapi::api::core::v1::Pod;
@@ -34,7 +34,7 @@ use serde_json::Value;
 
 use super::service::read_service;
 use super::translated_cluster::TranslatedCluster;
-use crate::cluster::{Cluster, error_chain};
+use crate::cluster::{Cluster, PLUGIN_USER_AGENT, error_chain};
 use crate::installation::live::list_typed;
 use crate::tunnel::is_ready;
 
@@ -219,7 +219,7 @@ async fn find_pods(
 }
 
 /// Why a GatewayClass or an EnvoyProxy has a stand-in, if one has.
-fn why_class_is_unread(loaded: &TranslatedCluster) -> Option<String> {
+pub(super) fn why_class_is_unread(loaded: &TranslatedCluster) -> Option<String> {
     let context = loaded.context(None);
     for (kind, key) in &context.cluster_read()?.stand_ins {
         if *kind != ObjectKind::Gateway
@@ -232,7 +232,7 @@ fn why_class_is_unread(loaded: &TranslatedCluster) -> Option<String> {
 }
 
 /// The label selectors for the pods of a single Gateway and of merged Gateways. The one that fits `fleet` is first.
-fn pod_selectors(fleet: &Fleet, gateway: &ObjectKey) -> Vec<String> {
+pub(super) fn pod_selectors(fleet: &Fleet, gateway: &ObjectKey) -> Vec<String> {
     let component = format!("{}={}", FLEET_COMPONENT.0, FLEET_COMPONENT.1);
     let by_gateway = format!(
         "{component},{OWNING_GATEWAY_NAMESPACE}={},{OWNING_GATEWAY_NAME}={}",
@@ -362,6 +362,7 @@ async fn get(sender: &mut SendRequest<Empty<Bytes>>, path: &str) -> Result<Strin
     sender.ready().await.map_err(|error| error_chain(&error))?;
     let request = Request::get(path)
         .header(HOST, "localhost")
+        .header(USER_AGENT, PLUGIN_USER_AGENT)
         .body(Empty::new())
         .map_err(|error| error.to_string())?;
     let response = sender

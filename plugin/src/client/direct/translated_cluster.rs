@@ -8,7 +8,7 @@ use gateway_offline::cluster::translation::translate_cluster_with_flags;
 use gateway_offline::other_controllers::{self, OtherControllers};
 use gateway_pipeline::PipelineOutput;
 use gateway_plugin_input::decoding::Configuration;
-use gateway_reports::direct::reading::UnlistedKind;
+use gateway_reports::direct::reading::{ObjectId, UnlistedKind};
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::sources::Sources;
 use serde_json::Value;
@@ -90,6 +90,13 @@ impl TranslatedCluster {
         let others = other_controllers::in_cluster(&self.context(None), &self.stored.objects, named);
         self.others = others;
         self
+    }
+
+    /// Whether the controller has written a status for the current generation of `object`.
+    pub(super) fn has_current_status(&self, object: &ObjectId) -> bool {
+        let reading = self.sources.cluster.as_ref();
+        let parts = reading.and_then(|reading| reading.statuses.get(object));
+        parts.is_some_and(|parts| !parts.is_empty())
     }
 
     pub(super) fn context<'a>(&'a self, live: Option<&'a LiveEvidence>) -> ExplainContext<'a> {

@@ -61,7 +61,7 @@ pub fn run(args: &Logs, printer: &mut Printer<'_>) -> CommandResult {
         tail,
         agent,
     } = args;
-    let client = QueryClient::new(agent)?;
+    let client = QueryClient::new(agent)?.or_cluster_if_installed(agent, namespace.namespace.as_deref(), printer)?;
     let namespace = namespace.namespace.as_deref().unwrap_or_else(|| client.namespace());
     let target = single_target(object, namespace)?;
 
@@ -391,6 +391,15 @@ pub(in crate::commands) fn read(
         since_seconds: since.and_then(|since| i64::try_from(since.as_secs().max(1)).ok()),
         ..LogParams::default()
     };
+
+    if let Some(direct) = client.direct() {
+        let mut fleets = Vec::new();
+        for (pods, setup) in direct.log_sources(request.target.as_ref())? {
+            each(LogEvent::Setup(setup))?;
+            fleets.push(pods);
+        }
+        return read_pod_logs(connection, &fleets, &params, &mut each);
+    }
 
     // A standalone agent responds with the lines. One in a cluster names the pods to read them from.
     let target = request.target.clone();

@@ -87,6 +87,7 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
     let target = single_target(object, namespace)?;
     if *by == Some(Breakdown::Path) {
         check_path_flags(args)?;
+        let client = client.or_cluster_if_installed(agent, scope.namespace.as_deref(), printer)?;
         return show(args, || count_paths(args, &client, target.as_ref()), printer);
     }
 

@@ -20,7 +20,7 @@ use crate::args::connection::ConnectionFlags;
 use crate::args::output::{FailOn, Format};
 use crate::args::selection::targets;
 use crate::args::wait::{Goal, Wait};
-use crate::client::{AgentLocation, Freshness, QueryClient, RunningAgent};
+use crate::client::{AgentLocation, Freshness, QueryClient};
 use crate::cluster::{self, Cluster};
 use crate::commands::explain::{ExtendedReport, print, questions};
 use crate::installation::waiting::progress::StepProgress;
@@ -29,6 +29,9 @@ use crate::render::style::Mark;
 
 /// How often the agent is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// How often the cluster's objects are read in its place.
+const CLUSTER_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How long an error has to persist before it counts, since the objects of one change arrive one after the other.
 const ERROR_GRACE_PERIOD: Duration = Duration::from_secs(2);
@@ -47,6 +50,7 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
         printer.note("the files contain no Gateway, Route or policy: there is nothing to wait for");
         return Ok(Exit::Success);
     }
+    let client = client.or_cluster_if_installed(&args.agent, args.namespace.namespace.as_deref(), printer)?;
     let started = Instant::now();
     let query = WaitQuery {
         client: &client,
@@ -55,12 +59,15 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
         } else {
             started.checked_add(args.timeout)
         },
-        agent: client.agent()?,
         targets: &targets,
         goal: args.goal,
         fail_on: args.fail_on,
         observes: args.observe.is_some(),
     };
+
+    if client.direct().is_some() && (args.goal != Goal::Accepted || args.observe.is_some()) {
+        return report_without_agent(args, &query, printer);
+    }
 
     let mut latest = query.first_poll()?;
     let mut step = StepProgress::start(goal_name(args.goal));
@@ -98,6 +105,34 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
     }
 }
 
+/// Prints what the cluster shows, for a goal that only the agent can confirm. That can prove an error, but no success.
+fn report_without_agent(args: &Wait, query: &WaitQuery<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    // A proxy may lack a resource only because the change is on its way.
+    let has_error = |result: &PollResult| {
+        let mut pairs = result.reports.iter().zip(query.targets);
+        let goal = if query.goal == Goal::Accepted {
+            Goal::Accepted
+        } else {
+            Goal::Programmed
+        };
+        pairs.any(|(report, target)| progress_of(report, target, goal, query.fail_on) == WaitProgress::Failed)
+    };
+    let mut latest = query.poll(true)?;
+    if has_error(&latest) || latest.freshness != Freshness::Current {
+        std::thread::sleep(ERROR_GRACE_PERIOD);
+        latest = query.poll(true)?;
+    }
+    print(&latest.reports, args.output, printer)?;
+    if has_error(&latest) {
+        return Ok(Exit::Problem);
+    }
+    Err(Failure::new(
+        Exit::Undetermined,
+        "only the agent can confirm that every proxy has the latest change",
+    )
+    .hint("wait for the status of the objects instead: --for=accepted, without --observe"))
+}
+
 /// Watches the traffic for `period` after a wait that took `waited`.
 fn observe_traffic(
     args: &Wait,
@@ -106,7 +141,7 @@ fn observe_traffic(
     waited: Duration,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let (observations, mut exit) = observe::run(query.agent, query.targets, period, waited, printer)?;
+    let (observations, mut exit) = observe::run(query.client.agent()?, query.targets, period, waited, printer)?;
 
     // The reports name the cause, and show what has broken meanwhile.
     let mut latest = match query.poll(false) {
@@ -249,7 +284,10 @@ fn poll_until_end(
             return Ending::TimedOut;
         }
 
-        std::thread::sleep(POLL_INTERVAL);
+        std::thread::sleep(match query.client.direct() {
+            Some(_) => CLUSTER_POLL_INTERVAL,
+            None => POLL_INTERVAL,
+        });
         // An agent that is being replaced responds again shortly.
         match query.poll_again(latest) {
             Ok(result) => *latest = result,
@@ -305,7 +343,6 @@ struct WaitQuery<'a> {
     client: &'a QueryClient<'a>,
     /// When the wait is over at the latest.
     deadline: Option<Instant>,
-    agent: &'a RunningAgent<'a>,
     targets: &'a [WaitTarget],
     goal: Goal,
     fail_on: FailOn,

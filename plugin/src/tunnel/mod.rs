@@ -8,24 +8,23 @@
 //! Only then does the user authenticate: with the kubeconfig's client certificate, whose key stays here,
 //! or with its token.
 
-use std::pin::pin;
-use std::sync::Arc;
+pub(crate) mod attempts;
+
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use gateway_findings::shell::ShellCommand;
-use gateway_install::{AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, InstallKind, NAME};
+use gateway_install::{API_PORT, AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, InstallKind, NAME, TUNNEL_PORT};
 use gateway_plugin_input::exit::{Exit, Failure};
 use gateway_tls_client::ByteStream;
-use hyper::header::{AUTHORIZATION, CONNECTION, HeaderValue, UPGRADE};
+use hyper::header::{AUTHORIZATION, CONNECTION, HeaderValue, RETRY_AFTER, UPGRADE};
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::client::{Body, ConfigExt as _, UpgradeConnectionError};
 use kube::{Api, Config};
-use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep_until, timeout};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::client::ResolvesClientCert;
@@ -37,6 +36,7 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tower::{Layer as _, ServiceExt as _};
 
+use self::attempts::{Attempt, AttemptError, first_success, race, repeat};
 use crate::cluster::{Cluster, error_chain, failure_from_kube_error};
 use crate::installation::facts::manager::AgentManager;
 use crate::installation::live::{Lookup, list_typed, lookup};
@@ -44,49 +44,24 @@ use crate::installation::objects::{API_PORT_NAME, CONTROL_PLANE_SELECTOR, is_fro
 
 /// The agent's Service, its port, and the name in its certificate.
 const SERVICE: &str = "envoy-gateway";
-/// The API's port in the pod.
-const POD_PORT: u16 = 19010;
+/// The name of the Service's port [`TUNNEL_PORT`].
+const TUNNEL_PORT_NAME: &str = "tunnel";
+/// The Role that lets users connect to the agent.
+pub(crate) const QUERY_ROLE: &str = "envoy-gateway-ask";
 /// The protocol the agent upgrades an HTTP connection to.
 const PROTOCOL: &str = "gateway-agent";
 
 /// How long the Service proxy is tried alone.
 const HEAD_START: Duration = Duration::from_millis(1500);
+/// How long the Service's first port is tried alone.
+const PORT_HEAD_START: Duration = Duration::from_millis(150);
 /// The time between further attempts through the Service proxy, while none of them gets a response.
 const ATTEMPT_INTERVAL: Duration = Duration::from_millis(300);
-/// How often the Service proxy is tried. The API server chooses a replica at random each time.
-const MAX_ATTEMPTS: usize = 16;
 /// How long connecting may take without `--request-timeout`.
 const LONGEST_ATTEMPT: Duration = Duration::from_mins(1);
 
-/// The hint for credentials that the API server accepts and the agent doesn't.
-pub(crate) const USE_AGENT_TOKEN: &str =
-    "pass a token that the cluster issued: --agent-token \"$(kubectl create token SERVICE_ACCOUNT)\"";
-
 /// A TLS connection that terminates in the agent.
 pub type Tunnel = TlsStream<Box<dyn ByteStream>>;
-
-/// Why an attempt to connect failed.
-#[derive(Debug)]
-enum AttemptError {
-    /// The user lacks an RBAC permission for this way.
-    Forbidden(String),
-    /// The API server won't connect to any replica.
-    Refused(String),
-    /// This replica didn't take the connection, or closed it. Another one may work.
-    Lost(String),
-    /// The peer isn't the agent, or its certificate is invalid.
-    Untrusted(String),
-}
-
-impl AttemptError {
-    fn reason(&self) -> &str {
-        match self {
-            Self::Forbidden(why) | Self::Refused(why) | Self::Lost(why) | Self::Untrusted(why) => why,
-        }
-    }
-}
-
-type Attempt<T = Tunnel> = Result<T, AttemptError>;
 
 /// A tunnel to the agent in `namespace`, and the metadata that identifies the caller in each request.
 ///
@@ -111,109 +86,81 @@ pub async fn open(cluster: &Cluster, namespace: &str) -> Result<(Tunnel, Metadat
     Ok((tunnel, identity))
 }
 
-/// A connection to the agent through the Service proxy or, if that fails or is slow, through a port-forward.
-async fn connect(cluster: &Cluster, namespace: &str, tls: &TlsConnector) -> Result<Tunnel, Failure> {
-    // Both ways end before `--request-timeout` does, so that their causes can be reported.
-    let limit = match cluster.request_timeout {
+/// A tunnel without credentials, which is enough to get the agent's version.
+pub(crate) async fn open_anonymous(cluster: &Cluster, namespace: &str) -> Result<Tunnel, Failure> {
+    let ca_pem = read_ca(cluster, namespace).await?;
+    connect(cluster, namespace, &connector(&ca_pem, None)?).await
+}
+
+/// Connects as a user without `pods/portforward` does, who may use the ports for which `is_allowed` is true.
+///
+/// # Errors
+/// When the agent's CA can't be read.
+pub(crate) async fn probe_service(
+    cluster: &Cluster,
+    namespace: &str,
+    is_allowed: &(dyn Fn(&str) -> bool + Sync),
+) -> Result<Attempt<()>, Failure> {
+    let tls = connector(&read_ca(cluster, namespace).await?, None)?;
+    Ok(by_service(cluster, namespace, &tls, is_allowed).await.map(drop))
+}
+
+/// How long each way may take. It ends before `--request-timeout` does, so that its cause can be reported.
+fn time_limit(cluster: &Cluster) -> Duration {
+    match cluster.request_timeout {
         Some(request_timeout) => request_timeout.mul_f32(0.7),
         None => LONGEST_ATTEMPT,
-    };
-    let head_start = HEAD_START.min(limit / 4);
-
-    // Nothing is sent on this channel. It closes when the Service proxy has been tried.
-    let (trying_proxy, proxy_was_tried) = oneshot::channel::<()>();
-    let mut proxy = pin!(async {
-        let _trying_proxy = trying_proxy;
-        by_proxy_with_retries(cluster, namespace, tls, head_start, limit).await
-    });
-    let mut forward = pin!(async {
-        let after_head_start = async {
-            // The port-forward starts when the channel closes or the time is up, so both results are alike.
-            drop(timeout(head_start, proxy_was_tried).await);
-            by_port_forward(cluster, namespace, tls).await
-        };
-        timeout(limit, after_head_start)
-            .await
-            .unwrap_or_else(|_| Err(AttemptError::Lost("no response".to_owned())))
-    });
-
-    // If the way that ends first has no tunnel, the other one is awaited.
-    tokio::select! {
-        attempt = &mut proxy => match tunnel_or_cause(attempt)? {
-            Ok(tunnel) => Ok(tunnel),
-            Err(proxy_cause) => tunnel_or_cause(forward.await)?
-                .map_err(|forward_cause| unreachable(namespace, &proxy_cause, &forward_cause)),
-        },
-        attempt = &mut forward => match tunnel_or_cause(attempt)? {
-            Ok(tunnel) => Ok(tunnel),
-            Err(forward_cause) => tunnel_or_cause(proxy.await)?
-                .map_err(|proxy_cause| unreachable(namespace, &proxy_cause, &forward_cause)),
-        },
     }
 }
 
-/// Tries the Service proxy until a replica completes the TLS handshake, for at most `limit`.
-async fn by_proxy_with_retries(
+fn head_start(cluster: &Cluster) -> Duration {
+    HEAD_START.min(time_limit(cluster) / 4)
+}
+
+/// A connection to the agent through the Service proxy or, if that fails or is slow, through a port-forward.
+async fn connect(cluster: &Cluster, namespace: &str, tls: &TlsConnector) -> Result<Tunnel, Failure> {
+    // Both limits start now.
+    let limited_forward = timeout(time_limit(cluster), Box::pin(by_port_forward(cluster, namespace, tls)));
+    let forward = async {
+        limited_forward
+            .await
+            .unwrap_or_else(|_| Err(AttemptError::Lost("no response".to_owned())))
+    };
+    let proxy = Box::pin(by_service(cluster, namespace, tls, &|_| true));
+    match race(proxy, head_start(cluster), forward).await {
+        Ok(tunnel) => Ok(tunnel),
+        Err((AttemptError::Untrusted(why), _) | (_, AttemptError::Untrusted(why))) => Err(untrusted(&why)),
+        Err((proxy_cause, forward_cause)) => Err(unreachable(namespace, &proxy_cause, &forward_cause)),
+    }
+}
+
+/// Tries both ports of the Service until a replica completes the TLS handshake. Managed clusters often block `api`.
+/// An earlier agent has no `tunnel`, and neither has one that shares its network with a kubelet.
+async fn by_service(
     cluster: &Cluster,
     namespace: &str,
     tls: &TlsConnector,
-    head_start: Duration,
-    limit: Duration,
-) -> Attempt {
-    let attempt = || async { encrypt(by_proxy(cluster, namespace).await?, tls).await };
-    match timeout(limit, repeat(attempt, head_start, ATTEMPT_INTERVAL)).await {
-        Ok(result) => result,
+    is_allowed: &(dyn Fn(&str) -> bool + Sync),
+) -> Attempt<Tunnel> {
+    let not_before = &Mutex::new(Instant::now());
+    let by_port = |port: &'static str| async move {
+        let target = format!("{SERVICE}:{port}");
+        if !is_allowed(&target) {
+            return Err(AttemptError::Refused(format!(
+                "the Role {QUERY_ROLE} doesn't allow services/proxy for {target}"
+            )));
+        }
+        let attempt = || async { encrypt(by_proxy(cluster, namespace, &target, not_before).await?, tls).await };
+        repeat(attempt, head_start(cluster), ATTEMPT_INTERVAL).await
+    };
+    let both_ports = race(by_port(TUNNEL_PORT_NAME), PORT_HEAD_START, by_port(API_PORT_NAME));
+    match timeout(time_limit(cluster), both_ports).await {
+        Ok(result) => result.map_err(|(of_tunnel, of_api)| of_tunnel.closer(of_api)),
         Err(_) => Err(AttemptError::Lost(format!(
             "no response; the agent may hang, or a firewall or NetworkPolicy may block the API server from \
-             reaching port {POD_PORT}"
+             reaching ports {TUNNEL_PORT} and {API_PORT}"
         ))),
     }
-}
-
-/// The tunnel, or why there is none. Fails if another way isn't worth trying.
-fn tunnel_or_cause(attempt: Attempt) -> Result<Attempt, Failure> {
-    match attempt {
-        Err(AttemptError::Untrusted(why)) => Err(untrusted(&why)),
-        other => Ok(other),
-    }
-}
-
-/// Starts another attempt whenever one is lost or slow. A slow one keeps running. The first is slow after
-/// `head_start`, and those after it are slow after `interval`.
-async fn repeat<T, A: Future<Output = Attempt<T>>>(
-    mut attempt: impl FnMut() -> A,
-    head_start: Duration,
-    interval: Duration,
-) -> Attempt<T> {
-    let mut running = FuturesUnordered::from_iter([attempt()]);
-    let mut pause = head_start;
-    for _ in 1..MAX_ATTEMPTS {
-        match timeout(pause, running.next()).await {
-            Err(_still_running) => pause = interval,
-            Ok(None | Some(Err(AttemptError::Lost(_)))) => {}
-            // A new attempt would be refused too, but a running one may still succeed.
-            Ok(Some(Err(refusal @ (AttemptError::Forbidden(_) | AttemptError::Refused(_))))) => {
-                return first_success(running, refusal).await;
-            }
-            Ok(Some(success_or_untrusted)) => return success_or_untrusted,
-        }
-        running.push(attempt());
-    }
-    first_success(running, AttemptError::Lost("no response".to_owned())).await
-}
-
-/// The first of the `running` attempts that succeeds, or else the last error, which is `error` if none is running.
-async fn first_success<T>(
-    mut running: FuturesUnordered<impl Future<Output = Attempt<T>>>,
-    mut error: AttemptError,
-) -> Attempt<T> {
-    while let Some(result) = running.next().await {
-        match result {
-            Ok(_) | Err(AttemptError::Untrusted(_)) => return result,
-            Err(last) => error = last,
-        }
-    }
-    Err(error)
 }
 
 fn lost(error: impl std::error::Error + 'static) -> AttemptError {
@@ -280,14 +227,23 @@ fn unreadable_ca_error(cluster: &Cluster, namespace: &str, error: &kube::Error) 
 
 fn with_rbac_hint(failure: Failure, namespace: &str) -> Failure {
     failure.hint(format!(
-        "the Role envoy-gateway-ask in namespace {namespace} lets users query the agent; ask an administrator \
+        "the Role {QUERY_ROLE} in namespace {namespace} lets users query the agent; ask an administrator \
          whether that Role exists and is bound to you"
     ))
 }
 
-/// A tunnel through the API server's proxy of the Service.
-async fn by_proxy(cluster: &Cluster, namespace: &str) -> Attempt<Box<dyn ByteStream>> {
-    let url = format!("/api/v1/namespaces/{namespace}/services/{SERVICE}:{API_PORT_NAME}/proxy/tunnel");
+/// A tunnel through the API server's proxy of `target`, which is `SERVICE:PORT`. All attempts share `not_before`, the
+/// end of the last `Retry-After`.
+async fn by_proxy(
+    cluster: &Cluster,
+    namespace: &str,
+    target: &str,
+    not_before: &Mutex<Instant>,
+) -> Attempt<Box<dyn ByteStream>> {
+    let due = *not_before.lock().unwrap_or_else(PoisonError::into_inner);
+    sleep_until(due).await;
+
+    let url = format!("/api/v1/namespaces/{namespace}/services/{target}/proxy/tunnel");
     let request = Request::get(url)
         .header(CONNECTION, "Upgrade")
         .header(UPGRADE, PROTOCOL)
@@ -295,10 +251,20 @@ async fn by_proxy(cluster: &Cluster, namespace: &str) -> Attempt<Box<dyn ByteStr
         .map_err(|error| AttemptError::Refused(error.to_string()))?;
     let response = cluster.without_retries.send(request).await.map_err(lost)?;
     if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+        if let Some(wait) = requested_wait(&response) {
+            *not_before.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now() + wait;
+            return Err(AttemptError::Lost(format!("status {}", response.status())));
+        }
         return Err(proxy_error(response).await);
     }
     let upgraded = hyper::upgrade::on(response).await.map_err(lost)?;
     Ok(Box::new(TokioIo::new(upgraded)))
+}
+
+/// The wait in `Retry-After`. Like kubectl, it reads only seconds.
+fn requested_wait(response: &Response<Body>) -> Option<Duration> {
+    let seconds: u32 = response.headers().get(RETRY_AFTER)?.to_str().ok()?.parse().ok()?;
+    Some(Duration::from_secs(seconds.into()))
 }
 
 /// The error for a response of the Service proxy that isn't an upgrade.
@@ -328,7 +294,7 @@ async fn status_message(body: Body) -> Option<String> {
 }
 
 /// A tunnel through a forwarded port of the first ready pod that responds.
-async fn by_port_forward(cluster: &Cluster, namespace: &str, tls: &TlsConnector) -> Attempt {
+async fn by_port_forward(cluster: &Cluster, namespace: &str, tls: &TlsConnector) -> Attempt<Tunnel> {
     let pods: Vec<Pod> = list_typed(&cluster.client, namespace, CONTROL_PLANE_SELECTOR)
         .await
         .map_err(|error| request_error(&format!("list pods in namespace {namespace}"), error))?;
@@ -351,12 +317,12 @@ async fn by_port_forward(cluster: &Cluster, namespace: &str, tls: &TlsConnector)
 }
 
 /// A tunnel through a forwarded port of the pod `name`.
-async fn forward_to_pod(api: &Api<Pod>, name: &str, tls: &TlsConnector) -> Attempt {
+async fn forward_to_pod(api: &Api<Pod>, name: &str, tls: &TlsConnector) -> Attempt<Tunnel> {
     let stream = api
-        .portforward(name, &[POD_PORT])
+        .portforward(name, &[API_PORT])
         .await
         .map_err(|error| request_error(&format!("port-forward to pod {name}"), error))?
-        .take_stream(POD_PORT);
+        .take_stream(API_PORT);
     let stream = stream.ok_or_else(|| AttemptError::Lost("the port wasn't forwarded".to_owned()))?;
     encrypt(Box::new(stream), tls).await
 }
@@ -476,7 +442,7 @@ fn connector(ca_pem: &str, certificate: Option<Arc<dyn ResolvesClientCert>>) -> 
 }
 
 /// Starts TLS to the agent, whose certificate is verified first.
-async fn encrypt(stream: Box<dyn ByteStream>, tls: &TlsConnector) -> Attempt {
+async fn encrypt(stream: Box<dyn ByteStream>, tls: &TlsConnector) -> Attempt<Tunnel> {
     let name = ServerName::try_from(SERVICE).map_err(|error| AttemptError::Untrusted(error.to_string()))?;
     tls.connect(name, stream).await.map_err(|error| {
         let cause = error.get_ref();
@@ -534,30 +500,6 @@ mod tests {
             handshake(b"HTTP/1.1 400 Bad Request").await,
             Err(AttemptError::Untrusted(_))
         ));
-    }
-
-    #[tokio::test]
-    async fn attempt_is_repeated_after_a_lost_or_hanging_one_but_not_after_a_refusal() {
-        let run = async |outcomes: &[&'static str]| {
-            let mut started = 0;
-            let attempt = || {
-                let outcome = outcomes[started.min(outcomes.len() - 1)];
-                started += 1;
-                async move {
-                    match outcome {
-                        "hangs" => std::future::pending().await,
-                        "lost" => Err(AttemptError::Lost(String::new())),
-                        "refused" => Err(AttemptError::Refused(String::new())),
-                        _ => Ok(()),
-                    }
-                }
-            };
-            let is_ok = repeat(attempt, Duration::ZERO, Duration::ZERO).await.is_ok();
-            (is_ok, started)
-        };
-        assert_eq!(run(&["hangs", "lost", "hangs", "works"]).await, (true, 4));
-        assert_eq!(run(&["refused", "works"]).await, (false, 1));
-        assert_eq!(run(&["lost"]).await, (false, MAX_ATTEMPTS));
     }
 
     #[tokio::test]

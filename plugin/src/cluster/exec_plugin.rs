@@ -37,42 +37,31 @@ struct Credentials {
     expiration_timestamp: Option<Time>,
 }
 
-/// Replaces the exec plugin of `user` with its credentials. Returns the plugin if they are a token, which may have to be
-/// renewed.
-pub(crate) fn resolve(user: &mut AuthInfo) -> Result<Option<ExecConfig>, Failure> {
-    let Some(plugin) = user.exec.take() else {
-        return Ok(None);
-    };
-    let has_other_credentials =
-        user.token.is_some() || user.token_file.is_some() || user.auth_provider.is_some() || user.username.is_some();
-    if has_other_credentials {
-        return Ok(None);
-    }
-
+/// Gives `user` the credentials of `plugin`.
+pub(super) fn set_credentials(user: &mut AuthInfo, plugin: &ExecConfig) -> Result<(), Failure> {
     let Credentials {
         token,
         client_certificate_data,
         client_key_data,
         expiration_timestamp: _,
-    } = current(&plugin)?;
-    if let (Some(certificate), Some(key)) = (client_certificate_data, client_key_data) {
+    } = current(plugin)?;
+    if let (Some(certificate), Some(key)) = (client_certificate_data, client_key_data)
+        && !certificate.is_empty()
+    {
         user.client_certificate = None;
         user.client_key = None;
         user.client_certificate_data = Some(STANDARD.encode(certificate));
         user.client_key_data = Some(STANDARD.encode(key).into());
     }
-    user.token = token.map(Into::into);
-    Ok(user.token.is_some().then_some(plugin))
+    user.token = token.filter(|token| !token.is_empty()).map(Into::into);
+    Ok(())
 }
 
-/// The token for the next request. If the plugin fails to renew it, that is the expired one, so that the API server
-/// responds with 401. A request without a token would be anonymous, and its 403 would look like a missing permission.
-pub(crate) fn token(plugin: &ExecConfig) -> Option<String> {
-    if let Ok(credentials) = current(plugin) {
-        return credentials.token;
-    }
-    let cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
-    cache.get(&cache_key(plugin))?.credentials.token.clone()
+/// The token for the next request.
+pub(super) fn token(plugin: &ExecConfig) -> Result<String, Failure> {
+    current(plugin)?
+        .token
+        .ok_or_else(|| plugin_error(plugin, "printed no token"))
 }
 
 /// The plugin's cached credentials, or new ones if those have expired.
@@ -159,23 +148,4 @@ fn plugin_command(plugin: &ExecConfig) -> Command {
         .stdin(if interactive { Stdio::inherit() } else { Stdio::null() })
         .stderr(Stdio::inherit());
     command
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn expired_token_is_kept_if_the_plugin_fails_to_renew_it() {
-        let plugin: ExecConfig =
-            serde_json::from_value(json!({"command": "false", "interactiveMode": "Never"})).unwrap();
-        let expired = CachedCredentials {
-            credentials: serde_json::from_value(json!({"token": "expired"})).unwrap(),
-            renew_at: Some(UNIX_EPOCH),
-        };
-        CACHE.lock().unwrap().insert(cache_key(&plugin), expired);
-
-        assert!(current(&plugin).is_err());
-        assert_eq!(token(&plugin).as_deref(), Some("expired"));
-    }
 }

@@ -1,0 +1,145 @@
+//! Builds a Kubernetes client from a kubeconfig and the flags that override it.
+
+mod credentials;
+mod errors;
+mod exec_plugin;
+mod http;
+mod kubeconfig;
+mod oidc;
+mod runtime;
+mod stored_user;
+
+use std::time::Duration;
+
+use gateway_findings::query::ExplainKind;
+use gateway_plugin_input::exit::{Exit, Failure};
+use hyper::Request;
+use hyper::header::AUTHORIZATION;
+use kube::api::{ApiResource, DynamicObject};
+use kube::client::{Body, ClientBuilder};
+use kube::{Api, Client, Config};
+use tower::util::MapRequestLayer;
+
+use self::credentials::RenewableToken;
+use self::errors::client_build_error;
+pub use self::errors::{error_chain, failure_from_kube_error};
+pub use self::http::{PLUGIN_USER_AGENT, proxy_for, web_client_config};
+pub use self::kubeconfig::is_configured;
+use self::kubeconfig::{KubeconfigLocations, configuration};
+pub use self::runtime::block_on;
+use crate::args::connection::ConnectionFlags;
+
+/// A cluster, as one user sees it.
+#[derive(Clone)]
+pub struct Cluster {
+    /// The API server client.
+    pub client: Client,
+    /// The same without retries, for a request that has a fallback.
+    pub without_retries: Client,
+    /// The token to show the agent instead of the credentials in `config`.
+    pub agent_token: Option<String>,
+    /// The connection settings and credentials.
+    pub config: Config,
+    /// The namespace the context names, or `default`.
+    pub namespace: String,
+    /// The timeout of one request; `None` for no timeout.
+    pub request_timeout: Option<Duration>,
+}
+
+impl Cluster {
+    /// Builds the client from the kubeconfig and the flags, without sending a request. Call it inside [`block_on`].
+    ///
+    /// # Errors
+    /// When there is no kubeconfig, or it can't be used.
+    pub async fn connect(connection: &ConnectionFlags) -> Result<Self, Failure> {
+        let (mut config, stored_user) = configuration(connection, &KubeconfigLocations::from_environment()).await?;
+        let token = credentials::resolve(&mut config.auth_info, stored_user)?;
+        let agent_token = connection.agent_token().map(str::to_owned);
+        if let Some(agent_token) = &agent_token {
+            credentials::bearer_header(agent_token)?;
+        }
+
+        let mut config_without_retries = config.clone();
+        config_without_retries.default_retry = false;
+
+        let request_timeout = if connection.request_timeout.is_zero() {
+            None
+        } else {
+            Some(connection.request_timeout)
+        };
+        Ok(Self {
+            client: build_client(config.clone(), token.clone())?,
+            without_retries: build_client(config_without_retries, token)?,
+            agent_token,
+            namespace: config.default_namespace.clone(),
+            config,
+            request_timeout,
+        })
+    }
+
+    /// Awaits one API server request, within `--request-timeout`.
+    ///
+    /// # Errors
+    /// When the API server returns an error (see [`failure_from_kube_error`]), or times out.
+    pub async fn request<T>(
+        &self,
+        what: &str,
+        future: impl Future<Output = Result<T, kube::Error>>,
+    ) -> Result<T, Failure> {
+        let result = match self.request_timeout {
+            None => future.await,
+            Some(limit) => tokio::time::timeout(limit, future).await.map_err(|_| {
+                Failure::new(
+                    Exit::TimedOut,
+                    format!("the API server didn't respond within {limit:?}: {what}"),
+                )
+                .hint("increase the timeout: --request-timeout=1m")
+            })?,
+        };
+        result.map_err(|error| failure_from_kube_error(what, &error))
+    }
+
+    /// Discovers the API resource for `kind`, in the server's preferred version. This takes several requests.
+    ///
+    /// # Errors
+    /// When the server doesn't serve the kind, or the requests fail.
+    pub async fn resource(&self, kind: ExplainKind) -> Result<ApiResource, Failure> {
+        let group = kube::discovery::group(&self.client, kind.group());
+        let group = self
+            .request(&format!("discover the API for {}", kind.kind()), group)
+            .await?;
+        let (resource, _) = group.recommended_kind(kind.kind()).ok_or_else(|| {
+            Failure::new(
+                Exit::Undetermined,
+                format!("this cluster has no {}.{}", kind.plural(), kind.group()),
+            )
+            .hint("its CRD isn't installed")
+        })?;
+        Ok(resource)
+    }
+
+    /// The objects of `resource`: those of `namespace` or, where that is empty, of the whole cluster.
+    pub fn objects(&self, resource: &ApiResource, namespace: &str) -> Api<DynamicObject> {
+        if namespace.is_empty() {
+            Api::all_with(self.client.clone(), resource)
+        } else {
+            Api::namespaced_with(self.client.clone(), namespace, resource)
+        }
+    }
+}
+
+/// A client that sends `token`, if there is one, and otherwise the credentials of `config`.
+fn build_client(mut config: Config, token: Option<RenewableToken>) -> Result<Client, Failure> {
+    if token.is_some() {
+        config.auth_info.token = None;
+    }
+    let authorize = MapRequestLayer::new(move |mut request: Request<Body>| {
+        if let Some(token) = &token {
+            request.headers_mut().insert(AUTHORIZATION, token.header());
+        }
+        request
+    });
+
+    let builder = ClientBuilder::try_from(config).map_err(|error| client_build_error(&error))?;
+    Ok(builder.with_layer(&authorize).build())
+}
