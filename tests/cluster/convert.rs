@@ -196,6 +196,13 @@ async fn convert(cluster: &Cluster) -> anyhow::Result<String> {
 /// Checks that the API server accepts the conversion of an Ingress with a certificate, whichever CRDs it has.
 pub(crate) async fn check_output_fits_the_crds(cluster: &Cluster, namespace: &str) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
+    // The API server publishes the schema of a new CRD some time after it serves the kind.
+    for resource in ["gatewayclasses", "gateways", "httproutes", "referencegrants"] {
+        wait::within(WAIT_TIMEOUT, resource, async || {
+            kubectl.run(&["explain", resource]).await
+        })
+        .await?;
+    }
     let tls = "\n  tls: [{hosts: [shop.example.com], secretName: tls}]";
     let shop = ingress("shop", "shop.example.com/", "echo", &["from-to-www-redirect: 'true'"]) + tls;
     kubectl.apply(&[&shop.replace(NAMESPACE, namespace)]).await?;

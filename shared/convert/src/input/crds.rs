@@ -33,7 +33,7 @@ impl CrdFeatures {
 pub(crate) struct TargetCrds {
     /// The minor version of Gateway API's standard channel that the user named. It overrides the schemas of that group.
     pub(super) named_minor: Option<u32>,
-    /// By group, version and kind. A group with any schema has no other kinds.
+    /// By group, version and kind. If there is any, the cluster has no other kinds.
     schemas: BTreeMap<[String; 3], Value>,
 }
 
@@ -53,9 +53,12 @@ impl TargetCrds {
         }
     }
 
+    fn is_overridden(&self, group: &str) -> bool {
+        group == GATEWAY_API && self.named_minor.is_some()
+    }
+
     fn has_schemas_of(&self, group: &str) -> bool {
-        let is_overridden = group == GATEWAY_API && self.named_minor.is_some();
-        !is_overridden && self.schemas.keys().any(|[known, _, _]| known == group)
+        !self.is_overridden(group) && self.schemas.keys().any(|[known, _, _]| known == group)
     }
 
     fn schema(&self, group: &str, version: &str, kind: &str) -> Option<&Value> {
@@ -97,7 +100,8 @@ impl TargetCrds {
             let Some((group, version)) = string_at(object, "/apiVersion").split_once('/') else {
                 continue;
             };
-            if !self.has_schemas_of(group) {
+            // Routes would be created without the policies that protect them, so a missing group counts too.
+            if self.schemas.is_empty() || self.is_overridden(group) {
                 continue;
             }
             let Some(schema) = self.schema(group, version, kind) else {

@@ -160,7 +160,7 @@ impl Input {
     }
 
     /// Adds the OpenAPI v3 document that an API server publishes for one version of an API group. The output has to
-    /// fit the schemas of that group.
+    /// fit the schemas of these documents.
     pub fn add_openapi(&mut self, document: &Value) {
         self.crds.add_openapi(document);
     }

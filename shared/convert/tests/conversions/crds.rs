@@ -88,8 +88,11 @@ fn schemas_of_the_cluster_choose_the_versions_and_report_missing_kinds_and_field
     );
     assert_eq!(undecided(&conversion.summary.input), ["CRDs"]);
     let notes = json!(conversion.summary.input).to_string();
-    assert!(
-        notes.contains("Gateway has no field spec.listeners") && notes.contains("no HTTPRoute"),
-        "{notes}"
-    );
+    for refusal in [
+        "Gateway has no field spec.listeners",
+        "no HTTPRoute",
+        "no SecurityPolicy",
+    ] {
+        assert!(notes.contains(refusal), "{notes}");
+    }
 }
