@@ -12,7 +12,7 @@ use gateway_xds::table::ResourceType;
 use crate::GatewayFixture;
 
 /// A server at this port that wants to see `hooks`.
-fn configuration(port: u16, hooks: &str, fail_open: bool) -> String {
+pub(crate) fn configuration(port: u16, hooks: &str, fail_open: bool) -> String {
     format!(
         "extensionManager:
   resources: [{{group: example.com, version: v1, kind: Mark}}]
@@ -29,10 +29,10 @@ fn configuration(port: u16, hooks: &str, fail_open: bool) -> String {
     )
 }
 
-const LOCAL: ([u8; 4], u16) = ([127, 0, 0, 1], 0);
+pub(crate) const LOCAL: ([u8; 4], u16) = ([127, 0, 0, 1], 0);
 
 /// An object of one of the server's kinds.
-fn object(kind: &str, namespace: &str, name: &str, spec: &str) -> String {
+pub(crate) fn object(kind: &str, namespace: &str, name: &str, spec: &str) -> String {
     format!(
         "apiVersion: example.com/v1\nkind: {kind}\nmetadata: {{name: {name}, namespace: {namespace}}}\nspec: {{{spec}}}\n"
     )

@@ -33,6 +33,7 @@ mod client_traffic_policy;
 mod client_trust;
 mod cluster_settings;
 mod convert;
+mod custom_backends;
 mod dashboard;
 mod dead_endpoints;
 mod envoy_versions;

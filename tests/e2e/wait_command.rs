@@ -51,17 +51,7 @@ impl Standalone {
 
     /// Checks the exit code of a command, and returns its output.
     async fn expect_exit(&self, expected: Exit, command: &str) -> String {
-        let args = format!("kubectl-gateway {command} -n shop --agent {}", self.host.api());
-        let args = args.split(' ').map(OsString::from).collect();
-        let task = tokio::task::spawn_blocking(move || {
-            let mut out = Vec::new();
-            let mut err = Vec::new();
-            let exit = kubectl_gateway::run(args, &Environment::default(), &mut std::io::empty(), &mut out, &mut err);
-            (exit, String::from_utf8_lossy(&[out, err].concat()).into_owned())
-        });
-        let (exit, text) = task.await.expect("the command ends");
-        assert_eq!(exit, expected, "{command}:\n{text}");
-        text
+        expect_exit(&self.host, expected, command).await
     }
 
     /// Writes the file `name`, and checks the exit code of `wait -f` for it.
@@ -94,6 +84,26 @@ impl Standalone {
             .expect("Envoy responds")
             .status
     }
+}
+
+/// Checks the exit code of a command in the namespace `shop` of `host`, and returns its output.
+pub(crate) async fn expect_exit(host: &StandaloneAgent, expected: Exit, command: &str) -> String {
+    let (exit, text) = run_command(host, command).await;
+    assert_eq!(exit, expected, "{command}:\n{text}");
+    text
+}
+
+/// The exit code and the output of a command in the namespace `shop` of `host`.
+pub(crate) async fn run_command(host: &StandaloneAgent, command: &str) -> (Exit, String) {
+    let line = format!("kubectl-gateway {command} -n shop --agent {}", host.api());
+    let args = line.split(' ').map(OsString::from).collect();
+    let task = tokio::task::spawn_blocking(move || {
+        let mut out = Vec::new();
+        let mut err = Vec::new();
+        let exit = kubectl_gateway::run(args, &Environment::default(), &mut std::io::empty(), &mut out, &mut err);
+        (exit, String::from_utf8_lossy(&[out, err].concat()).into_owned())
+    });
+    task.await.expect("the command ends")
 }
 
 fn keys(key: &str) -> String {

@@ -1,5 +1,6 @@
 //! An extension server whose behavior a test chooses.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -32,6 +33,7 @@ use gateway_proto::extension::{
     PostVirtualHostModifyResponse,
 };
 use gateway_xds::message::encode::put_field;
+use gateway_xds::table::route_configuration::{EncodedHost, hosts};
 use hyper::body::Bytes;
 use prost::Message;
 use serde_json::Value;
@@ -54,6 +56,8 @@ pub enum ServerMode {
     /// Like `Modifies`, as if for a newer Envoy: it adds a field to each message, and prefers an unknown load balancing
     /// policy in the translation hook.
     UsesNewerApi,
+    /// Like `Modifies`, but the translation hook refuses two routes with one name.
+    IndexesRoutesByName,
     /// It refuses.
     ReturnsError,
     /// It never answers.
@@ -216,7 +220,7 @@ impl Service {
             state.mode
         };
         match mode {
-            ServerMode::Modifies | ServerMode::UsesNewerApi => {
+            ServerMode::Modifies | ServerMode::UsesNewerApi | ServerMode::IndexesRoutesByName => {
                 let mut message = M::decode(message.clone()).map_err(|error| Status::internal(error.to_string()))?;
                 change(&mut message);
                 let mut encoded = message.encode_to_vec();
@@ -398,7 +402,11 @@ impl EnvoyGatewayExtension for Service {
             !listeners.is_empty(),
             !routes.is_empty()
         );
-        if self.0.lock().unwrap_or_else(PoisonError::into_inner).mode == ServerMode::UsesNewerApi {
+        let mode = self.0.lock().unwrap_or_else(PoisonError::into_inner).mode;
+        if mode == ServerMode::IndexesRoutesByName && !has_unique_route_names(&routes) {
+            return Err(Status::failed_precondition("two routes have one name"));
+        }
+        if mode == ServerMode::UsesNewerApi {
             for cluster in &mut clusters {
                 *cluster = self.answer(call.clone(), cluster, prefer_newer_policy).await?;
             }
@@ -415,6 +423,14 @@ impl EnvoyGatewayExtension for Service {
             routes: changed,
         }))
     }
+}
+
+fn has_unique_route_names(configurations: &[Bytes]) -> bool {
+    let mut seen = BTreeSet::new();
+    let all_hosts = configurations.iter().flat_map(|configuration| hosts(configuration));
+    all_hosts
+        .flat_map(EncodedHost::route_names)
+        .all(|name| seen.insert(name))
 }
 
 /// Sets `via` in each HTTP connection manager of `listener`.

@@ -150,6 +150,7 @@ const BY_DETAILS: &[(&str, Cause)] = &[
     ("Jwks_remote_fetch_is_failed", Cause::Jwks),
     ("ext_authz_error", Cause::ExtAuth),
     ("ext_proc_error", Cause::ExtProc),
+    ("spurious_message", Cause::ExtProc),
     ("ext_proc_per-message_timeout", Cause::ExtProc),
     ("rate_limiter_error", Cause::RateLimitService),
     ("per_try", Cause::PerTryTimeout),

@@ -452,9 +452,10 @@ catalogue! {
         "Change the value before you apply the manifest to a cluster with those CRDs.";
     SNAPSHOT_HELD_BACK = 3101, Error, "The snapshot wasn't published",
         Envoy, Lasting, Mistake, rests on [], means [],
-        "The latest translation failed validation, so the agent still serves the previous snapshot. Status \
-         conditions may not show this.",
-        "Correct the object that the finding names. The agent then publishes the next snapshot automatically.";
+        "The latest translation failed validation, or an extension server failed. The proxies keep the configuration \
+         that they have, and status conditions may not show this.",
+        "Correct the object or the extension server that the finding names. The agent then publishes the next snapshot \
+         automatically.";
     NOT_IN_SNAPSHOT = 3102, Error, "A resource is missing from the snapshot",
         Envoy, Transient, Mistake, rests on [], means [],
         "The Route was translated, but the published snapshot doesn't contain the result yet.",

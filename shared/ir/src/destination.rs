@@ -257,7 +257,7 @@ impl BackendWeights {
     pub fn add(&mut self, setting: &DestinationSetting, weight: Option<u32>) {
         let sum = if setting.invalid {
             &mut self.invalid
-        } else if setting.is_dynamic_resolver || setting.is_custom_backend || !setting.endpoints.is_empty() {
+        } else if setting.is_usable() {
             &mut self.valid
         } else {
             &mut self.no_endpoints
@@ -279,6 +279,7 @@ impl RouteDestination {
     /// Whether the settings are too different to share one cluster.
     pub fn needs_cluster_per_setting(&self) -> bool {
         self.has_mixed_endpoints()
+            || (self.settings.len() > 1 && self.has_custom_backend())
             || self.has_filters_in_settings()
             || (self.settings.len() > 1 && self.has_prefer_local_zone())
             || self.has_mixed_upstream_protocols()
@@ -292,6 +293,11 @@ impl RouteDestination {
         let has_mixed_setting = types().any(|kind| kind == DestinationAddressType::Mixed);
         let has_names = types().any(|kind| kind == DestinationAddressType::Fqdn);
         has_mixed_setting || (has_names && types().any(|kind| kind != DestinationAddressType::Fqdn))
+    }
+
+    /// Whether an extension server makes the cluster of a backend.
+    pub fn has_custom_backend(&self) -> bool {
+        self.settings.iter().any(|setting| setting.is_custom_backend)
     }
 
     /// Whether a backend has filters of its own.
@@ -346,6 +352,11 @@ impl RouteDestination {
 }
 
 impl DestinationSetting {
+    /// Whether Envoy can send requests to the backend: it has endpoints, or needs none.
+    pub fn is_usable(&self) -> bool {
+        !self.endpoints.is_empty() || self.is_custom_backend || self.is_dynamic_resolver
+    }
+
     /// Why it can't be reached over HTTP/3; `None` if it can.
     pub fn http3_obstacle(&self) -> Option<&'static str> {
         let Some(tls) = self.tls.as_ref().map(|upstream| &upstream.tls) else {

@@ -162,6 +162,15 @@ impl Snapshot {
         }
         self.without.as_deref().map(str::to_owned)
     }
+
+    /// Which extension server the next snapshot waits for, if any.
+    pub fn pending_reason(&self) -> Option<String> {
+        let request = self.open.first()?;
+        Some(format!(
+            "extension server {} hasn't responded yet for {}",
+            request.server, request.about
+        ))
+    }
 }
 
 /// Why a fleet is still served the result of an earlier translation, although its conditions may be true.

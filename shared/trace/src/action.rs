@@ -193,7 +193,7 @@ pub(crate) fn weighted_clusters(route: &Route) -> &[weighted_cluster::ClusterWei
 }
 
 /// Whether `route` takes only one backend's share of the requests, and leaves the others to `next`. Such routes exist
-/// where backends rewrite the path differently.
+/// where backends rewrite the path differently, or one of them is a custom backend.
 fn is_backend_route(route: &Route, next: &Route) -> bool {
     route.name == next.name
         && route
@@ -221,14 +221,22 @@ pub(crate) fn backend_routes<'h>(host: &'h VirtualHost, route: &Route) -> Vec<&'
         .collect()
 }
 
-/// `route`, with the clusters of its `backend_routes` too.
+/// `route`, with the clusters of its `backend_routes` too. Each cluster gets the per-filter configs of its own route.
 pub(crate) fn with_all_clusters(route: &Route, backend_routes: &[&Route]) -> Route {
     let mut joined = route.clone();
-    if let Some(Action::Route(action)) = &mut joined.action
+    if !backend_routes.is_empty()
+        && let Some(Action::Route(action)) = &mut joined.action
         && let Some(ClusterSpecifier::WeightedClusters(weighted)) = &mut action.cluster_specifier
     {
-        for backend_route in backend_routes {
-            weighted.clusters.extend_from_slice(weighted_clusters(backend_route));
+        joined.typed_per_filter_config.clear();
+        weighted.clusters.clear();
+        for part in std::iter::once(&route).chain(backend_routes) {
+            for mut cluster in weighted_clusters(part).iter().cloned() {
+                cluster
+                    .typed_per_filter_config
+                    .extend(part.typed_per_filter_config.clone());
+                weighted.clusters.push(cluster);
+            }
         }
     }
     joined

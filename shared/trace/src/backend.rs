@@ -35,7 +35,9 @@ pub(crate) fn backends(
     use_counters: bool,
 ) -> Vec<TracedBackend> {
     let mut whole_cluster = TracedBackend {
-        name: name.to_owned(),
+        name: context
+            .custom_backend(name)
+            .map_or_else(|| name.to_owned(), |(backend, _)| backend.to_string()),
         cluster: name.to_owned(),
         percent,
         endpoints: Vec::new(),
@@ -55,7 +57,7 @@ pub(crate) fn backends(
     let admins = admins(context, ir_key);
     let (trouble, observations) = diagnose(&admins, name, &endpoints, use_counters);
     whole_cluster.trouble = trouble;
-    let shares = endpoints.by_backend(name, &endpoints.load_by_priority(&admins, name));
+    let shares = endpoints.by_backend(&whole_cluster.name, &endpoints.load_by_priority(&admins, name));
     if shares.is_empty() {
         return vec![whole_cluster];
     }
@@ -231,7 +233,7 @@ impl ClusterEndpoints {
 
     /// Groups the localities by backend, since each zone may be its own locality. A backend without endpoints leaves
     /// its share to the others. `loads` has the share of each priority.
-    fn by_backend(&self, cluster: &str, loads: &BTreeMap<u32, u64>) -> Vec<BackendShare> {
+    fn by_backend(&self, default_name: &str, loads: &BTreeMap<u32, u64>) -> Vec<BackendShare> {
         let mut totals: BTreeMap<u32, u64> = BTreeMap::new();
         for locality in &self.localities {
             if loads.contains_key(&locality.priority) {
@@ -246,7 +248,7 @@ impl ClusterEndpoints {
         let mut shares: Vec<BackendShare> = Vec::new();
         for locality in &self.localities {
             let backend = locality.metadata.as_ref().and_then(backend_name);
-            let name = backend.unwrap_or_else(|| cluster.to_owned());
+            let name = backend.unwrap_or_else(|| default_name.to_owned());
             let addresses = self.used_addresses(locality);
             let weight = if self.is_in_panic_mode {
                 // Envoy ignores priorities and the weights of localities.

@@ -111,10 +111,13 @@ pub(crate) fn with_verdict(context: &ExplainContext<'_>, trace: Trace) -> Trace 
         return with_error(trace, layer, error);
     }
 
-    trace.unknown = match layers.iter().find(|layer| layer.verdict == Verdict::Unknown) {
-        Some(layer) if context.live.is_some() && trace.succeeds() => Some(layer.reason().to_owned()),
-        _ => None,
-    };
+    if !trace.succeeds() {
+        trace.unknown = None;
+    } else if context.live.is_some()
+        && let Some(layer) = layers.iter().find(|layer| layer.verdict == Verdict::Unknown)
+    {
+        trace.unknown = Some(layer.reason().to_owned());
+    }
     trace
 }
 

@@ -267,7 +267,7 @@ fn trace_from_listener(
 ) -> Trace {
     let table = match context.table(&entry.ir_key) {
         Ok(table) => table,
-        Err(reason) => return trace.without_answer("unknown", reason),
+        Err(reason) => return trace_without_snapshot(context, &entry.ir_key, reason, trace),
     };
     let listeners = context.traces.listeners(&entry.ir_key, table);
     let matched = match connection::match_listener(&listeners, entry.port, request) {
@@ -296,6 +296,19 @@ fn trace_from_listener(
             trace_http_request(&fleet, entry, &matched.listener, &manager, request.clone(), trace)
         }
     }
+}
+
+/// The trace of a request to a fleet that has no snapshot, for this `reason`. A wait for an extension server is no failure.
+fn trace_without_snapshot(context: &ExplainContext<'_>, ir_key: &str, reason: String, trace: Trace) -> Trace {
+    let made = context.outcome.snapshots.get(ir_key);
+    if made.is_some_and(|snapshot| snapshot.held_back.is_none() && !snapshot.open.is_empty()) {
+        return Trace {
+            answer: ExpectedResponse::without_status("unknown"),
+            unknown: Some(reason),
+            ..trace
+        };
+    }
+    trace.without_answer("unknown", reason)
 }
 
 /// Traces `request` through `manager`, the HTTP connection manager of the Envoy listener `listener`.
@@ -432,7 +445,8 @@ fn trace_from_virtual_host(
     let mut route = None;
     let mut backend_routes = Vec::new();
     let mut is_misdirected = false;
-    if let Some((host, domain)) = matching::virtual_host(configuration, &request.authority) {
+    let matched_host = matching::virtual_host(configuration, &request.authority);
+    if let Some((host, domain)) = matched_host {
         is_misdirected = is_misdirected_host(host);
         if is_misdirected {
             route = host.routes.first();
@@ -469,10 +483,13 @@ fn trace_from_virtual_host(
         return with_filter_reply(fleet, rule.as_ref(), reply, trace);
     }
 
-    match route {
+    match route.zip(matched_host) {
         None => trace_without_route(context, configuration, request, trace),
-        Some(route) if is_misdirected => trace.with_rejection(misdirected_rejection(fleet, route, request)),
-        Some(route) => trace_action(fleet, rule.as_ref(), route, &backend_routes, request, trace),
+        Some((route, _)) if is_misdirected => trace.with_rejection(misdirected_rejection(fleet, route, request)),
+        Some((route, (host, _))) => {
+            let answered = trace_action(fleet, rule.as_ref(), route, &backend_routes, request, trace);
+            filters::ext_proc::with_possible_rerouting(host, route, request, fleet.expressions(), answered)
+        }
     }
 }
 

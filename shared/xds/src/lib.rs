@@ -20,6 +20,7 @@ pub mod table;
 mod telemetry;
 mod tls;
 mod translate;
+mod unused_endpoints;
 mod wire;
 
 pub use cluster::dns::{dns_names, without_dns_wait};

@@ -18,7 +18,6 @@ use super::listener::sockets::{PortKey, PortListeners, build_port_listeners, lis
 use super::listener::source::ChainListener;
 use super::message::encode::{encode, put_field};
 use super::options::XdsBuildOptions;
-use super::patches;
 use super::problem::XdsProblem;
 use super::route::misdirected;
 use super::table::cache::{BuiltResources, FleetWideSettings, ListenerState, PortState, RouteConfig, XdsBuildCache};
@@ -30,6 +29,7 @@ use super::table::shared_clusters::{has_cached_route_to, update_shared_clusters}
 use super::table::virtual_hosts::VIRTUAL_HOSTS;
 use super::table::{Resource, ResourceType, XdsResources};
 use super::telemetry::log_cluster;
+use super::{patches, unused_endpoints};
 
 /// The translation of an IR, before extension server hooks and patches.
 #[derive(Clone, Debug, Default)]
@@ -117,6 +117,7 @@ impl DraftXds {
         let apply_patches = |table: &mut XdsResources| patched = patches::apply(&ir.envoy_patch_policies, table);
         let mut hook_results =
             extension_hooks::apply(ir, options, responses, validation_cache, &mut table, apply_patches);
+        unused_endpoints::remove(ir, &self.table, &mut table);
 
         let mut additions = host_check_filters(ir, strict_route_configs);
         if options.request_log {

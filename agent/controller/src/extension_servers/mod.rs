@@ -2,6 +2,7 @@
 //! translation. Each is cached as long as its request is unchanged, even while the server is down.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -10,6 +11,7 @@ use futures::stream::FuturesUnordered;
 use gateway_agent_support::grpc_client::connection::{GrpcClient, TlsSecrets};
 use gateway_agent_support::grpc_client::settings::ServerSettings;
 use gateway_agent_support::program::waiting::{Backoff, changed, sleep_until, with_jitter};
+use gateway_api::envoy_gateway::extension::XdsTranslatorHook;
 use gateway_api::extension_server::{HookRequest, HookRequestId, HookResponse, HookResponses};
 use gateway_resources::Resources;
 use gateway_xds::hook_response_error;
@@ -29,6 +31,8 @@ const REFRESH_INTERVAL: Duration = Duration::from_mins(5);
 const MAX_CONCURRENT_CALLS: usize = 8;
 /// How long responses are batched, so that thousands of them don't each trigger a translation.
 const BATCH_DELAY: Duration = Duration::from_millis(50);
+/// How long responses wait for the other failed calls of a server that has recovered.
+const RECOVERY_DELAY: Duration = Duration::from_secs(2);
 
 /// The state of one request.
 #[derive(Debug)]
@@ -38,6 +42,8 @@ struct HookCall {
     backoff: Backoff,
     /// When to call next; `None` while a call is in flight.
     due: Option<Instant>,
+    /// Whether the call in flight may have missed a change.
+    is_outdated: bool,
 }
 
 impl HookCall {
@@ -47,6 +53,19 @@ impl HookCall {
             answer: None,
             backoff: Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF),
             due: Some(now),
+            is_outdated: false,
+        }
+    }
+
+    fn has_failed(&self) -> bool {
+        matches!(self.answer.as_deref(), Some(HookResponse::Failed { .. }))
+    }
+
+    /// Calls again now, or after the call in flight.
+    const fn repeat(&mut self, now: Instant) {
+        match &mut self.due {
+            Some(due) => *due = now,
+            None => self.is_outdated = true,
         }
     }
 
@@ -60,7 +79,8 @@ impl HookCall {
         } else {
             self.backoff.next_delay()
         };
-        self.due = Some(now + delay);
+        let is_outdated = std::mem::take(&mut self.is_outdated);
+        self.due = Some(if is_outdated { now } else { now + delay });
 
         let was_given = matches!(self.answer.as_deref(), Some(HookResponse::Given(_)));
         let is_news = (is_given || !was_given) && self.answer.as_deref() != Some(&answer);
@@ -153,6 +173,10 @@ struct CallSchedule {
     calls: BTreeMap<HookRequestId, HookCall>,
     /// When the first response arrived that isn't published yet.
     unpublished_since: Option<Instant>,
+    /// Until when responses wait for failed calls that are being repeated.
+    recovery_ends: Option<Instant>,
+    /// The last result of [`annotations_hash`].
+    annotations: u64,
 }
 
 impl CallSchedule {
@@ -164,6 +188,8 @@ impl CallSchedule {
             servers: servers.collect(),
             calls: BTreeMap::new(),
             unpublished_since: None,
+            recovery_ends: None,
+            annotations: 0,
         }
     }
 
@@ -176,6 +202,25 @@ impl CallSchedule {
             server.refresh_connection(&translated.outcome.resources);
         }
         sync_requests(&translated.outcome.snapshots, &mut self.calls, Instant::now());
+        self.follow_annotations(&translated.outcome.resources, Instant::now());
+    }
+
+    /// Repeats the translation hooks if annotations have changed. A server that reads other objects itself announces
+    /// their changes with an annotation, which need not be part of any request.
+    fn follow_annotations(&mut self, resources: &Resources, now: Instant) {
+        let all_calls = self.calls.values_mut();
+        let mut calls = all_calls
+            .filter(|call| call.question.hook == XdsTranslatorHook::Translation)
+            .peekable();
+        if calls.peek().is_none() {
+            return;
+        }
+        let annotations = annotations_hash(resources);
+        if std::mem::replace(&mut self.annotations, annotations) != annotations {
+            for call in calls {
+                call.repeat(now);
+            }
+        }
     }
 
     /// Starts the calls that are due, as far as their servers have free slots.
@@ -206,14 +251,33 @@ impl CallSchedule {
         }
         // The response is dropped if the request is no longer wanted.
         let Some(call) = self.calls.get_mut(&id) else { return };
+        let had_failed = call.has_failed();
         if call.record(response, now) {
             self.unpublished_since.get_or_insert(now);
+        }
+        if had_failed && !call.has_failed() && self.recovery_ends.is_none() {
+            self.begin_recovery(&request.server, now);
+        }
+    }
+
+    /// Repeats the failed calls of `server`, which responds again. Otherwise its first response could publish a snapshot
+    /// in which working routes are closed until their backoff ends.
+    fn begin_recovery(&mut self, server: &str, now: Instant) {
+        self.recovery_ends = Some(now + RECOVERY_DELAY);
+        for call in self.calls.values_mut() {
+            if call.has_failed() && *call.question.server == *server {
+                call.repeat(now);
+            }
         }
     }
 
     /// All responses, if some have changed and either the batch delay has passed or every request has one.
     fn take_batch(&mut self, now: Instant) -> Option<HookResponses> {
         let since = self.unpublished_since?;
+        if self.recovery_ends.is_some_and(|end| now < end) && self.calls.values().any(HookCall::has_failed) {
+            return None;
+        }
+        self.recovery_ends = None;
         let is_complete = self.calls.values().all(|call| call.answer.is_some());
         if !is_complete && now < since + BATCH_DELAY {
             return None;
@@ -230,9 +294,25 @@ impl CallSchedule {
     fn next_deadline(&self) -> Option<Instant> {
         let has_free_slot = |server: &Arc<str>| self.servers.get(server).is_some_and(ServerState::has_free_slot);
         let startable = self.calls.values().filter(|call| has_free_slot(&call.question.server));
-        let next_batch = self.unpublished_since.map(|since| since + BATCH_DELAY);
+        let next_batch = self
+            .recovery_ends
+            .or_else(|| self.unpublished_since.map(|since| since + BATCH_DELAY));
         startable.filter_map(|call| call.due).chain(next_batch).min()
     }
+}
+
+/// A hash of the annotations of all Gateways, HTTPRoutes and GRPCRoutes.
+fn annotations_hash(resources: &Resources) -> u64 {
+    let gateways = resources.gateways().iter().map(|gateway| &gateway.metadata);
+    let http_routes = resources.http_routes().iter().map(|route| &route.metadata);
+    let grpc_routes = resources.grpc_routes().iter().map(|route| &route.metadata);
+    let mut hasher = DefaultHasher::new();
+    for metadata in gateways.chain(http_routes).chain(grpc_routes) {
+        if !metadata.annotations.is_empty() {
+            (&metadata.namespace, &metadata.name, &metadata.annotations).hash(&mut hasher);
+        }
+    }
+    hasher.finish()
 }
 
 /// Calls the extension servers until `stop`.
@@ -300,9 +380,54 @@ fn sync_requests(
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use gateway_api::envoy_gateway::extension::XdsTranslatorHook;
 
     use super::*;
+
+    #[test]
+    fn recovered_server_gets_its_failed_calls_again_before_a_response_is_published() {
+        let now = Instant::now();
+        let requests = [XdsTranslatorHook::Translation, XdsTranslatorHook::Cluster].map(|hook| {
+            Arc::new(HookRequest {
+                server: "a".into(),
+                hook,
+                about: "a resource".into(),
+                request: Bytes::new(),
+            })
+        });
+        let success = |request: &Arc<HookRequest>| FinishedCall {
+            id: request.id(),
+            request: Arc::clone(request),
+            response: HookResponse::Given(Bytes::new()),
+        };
+        for does_cluster_recover in [true, false] {
+            let mut schedule = CallSchedule::new(Vec::new());
+            for request in &requests {
+                let mut call = HookCall::new(Arc::clone(request), now);
+                call.record(
+                    HookResponse::Failed {
+                        error: "down".to_owned(),
+                    },
+                    now,
+                );
+                schedule.calls.insert(request.id(), call);
+            }
+            let [translation, cluster] = &requests;
+            schedule.record(success(translation), now);
+            assert_eq!(schedule.calls[&cluster.id()].due, Some(now));
+            assert!(schedule.take_batch(now).is_none());
+            assert_eq!(schedule.next_deadline(), Some(now + RECOVERY_DELAY));
+
+            if does_cluster_recover {
+                schedule.record(success(cluster), now);
+            }
+            let then = if does_cluster_recover {
+                now
+            } else {
+                now + RECOVERY_DELAY
+            };
+            assert!(schedule.take_batch(then).is_some());
+        }
+    }
 
     #[test]
     fn cached_hook_response_survives_a_failed_call() {

@@ -532,7 +532,7 @@ fn publish_snapshots(
     for (key, snapshot) in &outcome.snapshots {
         if let Some(reason) = &snapshot.held_back {
             // If this agent has no earlier snapshot, proxies keep what another agent gave them.
-            report_held_back(key, reason, trace, &outputs.xds_metrics);
+            report_held_back(key, reason, trace, outputs);
         }
         if keeps_snapshot(outcome, key) {
             continue;
@@ -586,10 +586,14 @@ fn log_metadata_readers(key: &str, previous: Option<&Snapshot>, snapshot: &pipel
 }
 
 /// Reports in the log, the metrics and the trace that the new configuration of the fleet `key` is invalid.
-fn report_held_back(key: &str, reason: &HeldBack, trace: &Trace, metrics: &XdsMetrics) {
+fn report_held_back(key: &str, reason: &HeldBack, trace: &Trace, outputs: &TranslationOutputs) {
     let fault = reason.faults.first().map(ToString::to_string).unwrap_or_default();
-    warn!(ir_key = %key, fault, "the new configuration is invalid; still serving the previous snapshot");
-    metrics.snapshot_created(false);
+    if outputs.snapshots.get(key).is_some() {
+        warn!(ir_key = %key, fault, "the new configuration is invalid; still serving the previous snapshot");
+    } else {
+        warn!(ir_key = %key, fault, "the first snapshot can't be published; proxies get no configuration from this agent");
+    }
+    outputs.xds_metrics.snapshot_created(false);
 
     // The fault may quote the objects, so it stays in the log.
     let mut span = trace.span("xds.publish", Instant::now());

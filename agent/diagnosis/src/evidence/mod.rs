@@ -456,7 +456,12 @@ fn listener_names(delivery: &DeliveryState, key: &str, made: &pipeline::Snapshot
 /// What the fleet `key` is served, for which the last translation `made` a snapshot.
 fn snapshot_facts(delivery: &DeliveryState, key: &str, made: &pipeline::Snapshot) -> MaybeKnown<SnapshotFacts> {
     let Some(served) = delivery.snapshots.get(key) else {
-        return MaybeKnown::unknown("the snapshot is not in the cache yet");
+        return match made.stale_reason().or_else(|| made.pending_reason()) {
+            Some(reason) => MaybeKnown::unknown(format!(
+                "the agent has published no snapshot since it started: {reason}"
+            )),
+            None => MaybeKnown::unknown("the snapshot is not in the cache yet"),
+        };
     };
     MaybeKnown::Is(SnapshotFacts {
         table: served.annotated().clone(),

@@ -45,6 +45,9 @@ impl<'r> RuleBackends<'r> {
 
     /// The backend that has the endpoint of `line`, by its address or its DNS name.
     pub(super) fn with_endpoint(&self, line: &RequestLogLine<'_>) -> Option<ReportedObject> {
+        if self.is_custom_backend(line.cluster) {
+            return None;
+        }
         let address: Option<SocketAddr> = line.endpoint.parse().ok();
         let name = line.endpoint_name;
         let name = name.rsplit_once(':').map_or(name, |(name, _port)| name);
@@ -64,6 +67,9 @@ impl<'r> RuleBackends<'r> {
 
     /// The only backend that `line` can belong to, if none has its endpoint.
     pub(super) fn by_elimination(&self, line: &RequestLogLine<'_>) -> Option<ReportedObject> {
+        if self.is_custom_backend(line.cluster) {
+            return None;
+        }
         let port = line.endpoint.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
         let has_port = |setting: &DestinationSetting| {
             let mut endpoints = setting.endpoints.iter();
@@ -72,6 +78,13 @@ impl<'r> RuleBackends<'r> {
         self.only(|cluster, _setting| cluster == line.cluster)
             .or_else(|| self.only(|_cluster, setting| setting.weight != Some(0)))
             .or_else(|| self.only(|_cluster, setting| has_port(setting)))
+    }
+
+    /// Whether `cluster` is that of a custom backend. Its endpoints are unknown, and must not count for another backend.
+    fn is_custom_backend(&self, cluster: &str) -> bool {
+        self.0
+            .iter()
+            .any(|(name, setting)| setting.is_custom_backend && *name == cluster)
     }
 
     /// The object of the backends that match; `None` if none does, or those of several objects do.
@@ -89,5 +102,37 @@ impl<'r> RuleBackends<'r> {
             generation: None,
             origin: None,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use gateway_ir::metadata::ResourceMetadata;
+
+    use super::*;
+
+    #[test]
+    fn request_to_a_custom_backend_does_not_count_for_the_other_backend() {
+        let pool = DestinationSetting {
+            is_custom_backend: true,
+            ..DestinationSetting::default()
+        };
+        let service = DestinationSetting {
+            endpoints: vec![DestinationEndpoint::at("10.0.0.1", 80)],
+            metadata: Some(Arc::new(ResourceMetadata::default())),
+            ..DestinationSetting::default()
+        };
+        let backends = RuleBackends(vec![("pool", &pool), ("service", &service)]);
+        for (cluster, is_of_service) in [("pool", false), ("service", true)] {
+            let line = RequestLogLine {
+                cluster,
+                endpoint: "10.0.0.1:80",
+                ..RequestLogLine::default()
+            };
+            assert_eq!(backends.with_endpoint(&line).is_some(), is_of_service, "{cluster}");
+            assert_eq!(backends.by_elimination(&line).is_some(), is_of_service, "{cluster}");
+        }
     }
 }

@@ -151,6 +151,24 @@ impl HttpRoute {
         settings.filter_map(|setting| Some((&*setting.name, setting.filters.as_deref()?)))
     }
 
+    /// The names of the settings that are custom backends, each with its object. These objects are the last of
+    /// `extension_refs`, in the order of the settings.
+    pub fn custom_backends(&self) -> impl Iterator<Item = (&str, &UnstructuredRef)> {
+        let settings = self.destination.iter().flat_map(|destination| &destination.settings);
+        let names = settings
+            .filter(|setting| setting.is_custom_backend)
+            .map(|setting| &*setting.name);
+        let filter_count = self.extension_refs.len().saturating_sub(names.clone().count());
+        names.zip(self.extension_refs.iter().skip(filter_count))
+    }
+
+    /// Whether a custom backend shares the requests with another backend.
+    pub fn splits_with_custom_backend(&self) -> bool {
+        self.destination.as_ref().is_some_and(|destination| {
+            destination.has_custom_backend() && destination.settings.len() + destination.backend_cluster_refs.len() > 1
+        })
+    }
+
     /// The ExternalAuth filters of the route, and then those of its backends.
     pub fn all_external_auth(&self) -> impl Iterator<Item = &ExternalAuth> {
         self.external_auth

@@ -28,7 +28,7 @@ pub(super) fn split_cluster_problem(rule: &ServedRule<'_>) -> Option<Problem> {
             "backendRefs",
             "the fallback backend gets requests even when the other backends are healthy",
         )
-    } else if rule.ir.session_persistence.is_some() && backends_with_endpoints(rule.ir).count() > 1 {
+    } else if rule.ir.session_persistence.is_some() && usable_backends(rule.ir).count() > 1 {
         ("sessionPersistence", "sessions don't stay with one backend")
     } else if is_hash_ignored(rule.ir) {
         (
@@ -45,13 +45,13 @@ pub(super) fn split_cluster_problem(rule: &ServedRule<'_>) -> Option<Problem> {
     Some(problem.at(rule.path(field)).fix(fix))
 }
 
-fn backends_with_endpoints(route: &HttpRoute) -> impl Iterator<Item = &DestinationSetting> {
+fn usable_backends(route: &HttpRoute) -> impl Iterator<Item = &DestinationSetting> {
     let settings = route.destination.iter().flat_map(|destination| &destination.settings);
-    settings.filter(|setting| !setting.endpoints.is_empty())
+    settings.filter(|setting| setting.is_usable())
 }
 
-/// Whether the route hashes requests, but its backends rewrite the path differently or have their own ExternalAuth
-/// filters. Envoy then picks one at random.
+/// Whether the route hashes requests, but its backends rewrite the path differently, have their own ExternalAuth
+/// filters or include a custom backend. Envoy then picks one at random.
 fn is_hash_ignored(route: &HttpRoute) -> bool {
     let balancer = route
         .traffic
@@ -61,9 +61,12 @@ fn is_hash_ignored(route: &HttpRoute) -> bool {
     if !uses_hashing {
         return false;
     }
+    if route.splits_with_custom_backend() {
+        return true;
+    }
 
     let mut path_rewrites =
-        backends_with_endpoints(route).map(|setting| setting.filters.as_ref()?.url_rewrite.as_ref()?.path.as_ref());
+        usable_backends(route).map(|setting| setting.filters.as_ref()?.url_rewrite.as_ref()?.path.as_ref());
     let Some(first) = path_rewrites.next() else {
         return false;
     };

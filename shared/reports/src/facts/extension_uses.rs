@@ -7,10 +7,12 @@ use bytes::Bytes;
 use gateway_api::extension_server::{HookRequest, HookRequestId};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawObject;
+use gateway_evidence::requests::RuleId;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::tls::TlsConfig;
 use gateway_pipeline::PipelineOutput;
 use gateway_xds::objects_in;
+use serde_json::Value;
 
 /// A route that refers to an object, as a filter or as a backend.
 #[derive(Clone, Debug)]
@@ -137,4 +139,25 @@ impl ExtensionUseIndex {
             .cloned()
             .unwrap_or_default()
     }
+}
+
+/// The manifest of the custom backend whose setting or cluster is `name`.
+pub(super) fn custom_backend<'o>(outcome: &'o PipelineOutput, name: &str) -> Option<&'o Value> {
+    let (id, _) = RuleId::parse(name)?;
+    for parent in &outcome.translation.routes.get(&id)?.parents {
+        for route in parent.attachments().flat_map(|(_, _, routes)| routes.iter()) {
+            // The cluster of a rule's only backend is named after the rule.
+            let is_rule_cluster = route
+                .destination
+                .as_ref()
+                .is_some_and(|destination| *destination.name == *name);
+            if let Some((_, backend)) = route
+                .custom_backends()
+                .find(|(setting, _)| is_rule_cluster || *setting == name)
+            {
+                return backend.object.as_deref();
+            }
+        }
+    }
+    None
 }

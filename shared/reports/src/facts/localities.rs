@@ -2,6 +2,7 @@
 //! the unhealthy ones.
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
+use envoy_types::pb::envoy::config::cluster::v3::cluster::{ClusterDiscoveryType, DiscoveryType};
 use envoy_types::pb::envoy::config::core::v3::Metadata;
 use envoy_types::pb::envoy::config::endpoint::v3::ClusterLoadAssignment;
 use envoy_types::pb::envoy::extensions::load_balancing_policies::common::v3::locality_lb_config::LocalityConfigSpecifier;
@@ -99,6 +100,20 @@ fn fails_traffic_on_panic(policy: &Any) -> bool {
 pub(crate) fn panic_threshold_in(table: &XdsResources, name: &str) -> Option<f64> {
     let cluster = Cluster::decode(table.of(ResourceType::Cluster).get(name)?.body.as_ref()).ok()?;
     Some(panic_threshold(&cluster))
+}
+
+/// Whether the cluster `name` finds an endpoint for each request, so that it works although Envoy lists none.
+pub(super) fn finds_endpoint_per_request(table: &XdsResources, name: &str) -> bool {
+    const CLUSTER_TYPES: [&str; 3] = [".dynamic_forward_proxy.", ".aggregate.", ".composite."];
+    let resource = table.of(ResourceType::Cluster).get(name);
+    let cluster = resource.and_then(|found| Cluster::decode(found.body.as_ref()).ok());
+    match cluster.and_then(|decoded| decoded.cluster_discovery_type) {
+        Some(ClusterDiscoveryType::Type(kind)) => kind == i32::from(DiscoveryType::OriginalDst),
+        Some(ClusterDiscoveryType::ClusterType(custom)) => custom
+            .typed_config
+            .is_some_and(|config| CLUSTER_TYPES.iter().any(|package| config.type_url.contains(package))),
+        None => false,
+    }
 }
 
 /// The object and port named in our `envoy-gateway` filter metadata.

@@ -410,6 +410,24 @@ impl<'a> ExplainContext<'a> {
             .ok_or_else(|| format!("there is no snapshot for {ir_key}"))
     }
 
+    /// Whether `cluster` of the fleet `ir_key` has no endpoints while it is idle, as the cluster of an InferencePool.
+    pub(crate) fn finds_endpoint_per_request(&self, ir_key: &str, cluster: &str) -> bool {
+        self.table(ir_key)
+            .is_ok_and(|table| localities::finds_endpoint_per_request(table, cluster))
+    }
+
+    /// The custom backend of the setting or cluster `name`, with its manifest.
+    #[doc(hidden)]
+    pub fn custom_backend(&self, name: &str) -> Option<(ReportedObject, &'a Value)> {
+        let manifest = extension_uses::custom_backend(self.outcome, name)?;
+        let text = |pointer| manifest.pointer(pointer).and_then(Value::as_str);
+        let key = ObjectKey::new(
+            text("/metadata/namespace").unwrap_or("default"),
+            text("/metadata/name")?,
+        );
+        Some((self.subject(text("/kind")?, &key), manifest))
+    }
+
     /// Where an extension resource is used.
     pub fn extension_uses(&self, object: &RawObject) -> ExtensionUses {
         self.extension_uses

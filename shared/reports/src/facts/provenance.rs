@@ -456,7 +456,7 @@ fn backend_clusters<'d>(
     let for_each = destination
         .settings
         .iter()
-        .filter(move |setting| is_split && (!setting.endpoints.is_empty() || setting.is_dynamic_resolver))
+        .filter(move |setting| is_split && setting.is_usable())
         .map(|setting| setting.name.to_string());
     let shared_with_other_routes = destination
         .backend_cluster_refs

@@ -200,11 +200,7 @@ fn not_connected(
 
 /// Why the proxies of a fleet aren't sent the last translation yet.
 pub(super) fn why_unpublished(context: &ExplainContext<'_>, ir_key: &str) -> Option<String> {
-    let request = context.outcome.snapshots.get(ir_key)?.open.first()?;
-    Some(format!(
-        "extension server {} hasn't responded yet for {}",
-        request.server, request.about
-    ))
+    context.outcome.snapshots.get(ir_key)?.pending_reason()
 }
 
 /// Why a proxy still uses the previous version of one of `generated`, although it ACKed the new one.

@@ -33,6 +33,7 @@ struct IrCounts<'a> {
     destinations: BTreeSet<&'a str>,
     /// The host, port and socket path of the ready endpoints. Destinations may share them.
     endpoints: BTreeSet<(&'a str, u32, Option<&'a str>)>,
+    custom_backends: usize,
 }
 
 impl<'a> IrCounts<'a> {
@@ -41,6 +42,11 @@ impl<'a> IrCounts<'a> {
         if !self.destinations.insert(&destination.name) {
             return;
         }
+        self.custom_backends += destination
+            .settings
+            .iter()
+            .filter(|setting| setting.is_custom_backend)
+            .count();
         for endpoint in settings(listener, destination).flat_map(|setting| &setting.endpoints) {
             if !endpoint.draining {
                 self.endpoints
@@ -199,7 +205,8 @@ fn without_ready_endpoints(
 
     let mut problems = Vec::new();
     for (listener, destination) in listener_destinations(parent) {
-        let is_partly_served = settings(listener, destination).any(has_ready_endpoint);
+        let is_partly_served =
+            destination.has_custom_backend() || settings(listener, destination).any(has_ready_endpoint);
         for setting in settings(listener, destination) {
             if setting.endpoints.is_empty() || has_ready_endpoint(setting) {
                 continue;
@@ -390,6 +397,7 @@ fn describe_counts(ir_key: &str, counts: &IrCounts<'_>) -> String {
         routes,
         destinations,
         endpoints,
+        custom_backends,
     } = counts;
     if *routes == 0 {
         return format!("{ir_key}: no route");
@@ -399,8 +407,14 @@ fn describe_counts(ir_key: &str, counts: &IrCounts<'_>) -> String {
         return format!("{ir_key}: {routes} without a destination");
     }
     let destinations = count(destinations.len(), "destination");
-    let endpoints = count(endpoints.len(), "endpoint");
-    format!("{ir_key}: {routes} to {destinations} with {endpoints}")
+    let mut targets = Vec::new();
+    if !endpoints.is_empty() || *custom_backends == 0 {
+        targets.push(count(endpoints.len(), "endpoint"));
+    }
+    if *custom_backends > 0 {
+        targets.push(count(*custom_backends, "custom backend"));
+    }
+    format!("{ir_key}: {routes} to {destinations} with {}", list(&targets, "and"))
 }
 
 /// The first problem in a few words.

@@ -23,6 +23,7 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
         problems.extend(unbuilt_parts(context, ir_key, generated, subject));
         let table = match context.table(ir_key) {
             Ok(table) => table,
+            Err(_) if problems.iter().any(|problem| problem.severity == Severity::Error) => continue,
             Err(reason) => return LayerResult::unknown(LayerName::Snapshot, &reason),
         };
         // Any other problem already explains why resources are missing.
@@ -102,14 +103,22 @@ fn describe_resources(generated: &GeneratedResources) -> String {
     )
 }
 
-/// The problem that a fleet is still served an earlier snapshot.
+/// Why the agent has no snapshot of a fleet, if its first one is invalid or waits for an extension server.
+pub(super) fn why_never_published(context: &ExplainContext<'_>, ir_key: &str) -> Option<String> {
+    let made = context.outcome.snapshots.get(ir_key)?;
+    if made.held_back.is_none() && made.open.is_empty() {
+        return None;
+    }
+    context.table(ir_key).err()
+}
+
+/// The problem that the latest translation of a fleet isn't served.
 fn unpublished_snapshot(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject) -> Option<Problem> {
     let reason = why_out_of_date(context, ir_key)?;
+    let cause = why_never_published(context, ir_key)
+        .unwrap_or_else(|| format!("the snapshot of {ir_key} is out of date: {reason}"));
     let problem = catalogue::SNAPSHOT_HELD_BACK
-        .problem(
-            subject.clone(),
-            format!("the snapshot of {ir_key} is out of date: {reason}"),
-        )
+        .problem(subject.clone(), cause)
         .fact("held back", reason)
         .fix(catalogue::SNAPSHOT_HELD_BACK.fix);
     Some(problem)

@@ -139,7 +139,7 @@ pub fn backend_layers(
         }
     }
 
-    let (clusters, is_alone) = clusters_of(route, backend);
+    let (clusters, is_alone) = clusters_of(context, route, backend);
     let object = context.subject(&backend.kind, &backend.key);
     layers.push(backend_traffic_layer(context, &subject, &object, &clusters, is_alone));
     layers
@@ -255,7 +255,7 @@ fn narrowed(layer: &LayerResult, is_relevant: impl Fn(&Problem) -> bool) -> Laye
 }
 
 /// The clusters that contain a rule's backend, and whether it is the only backend in each.
-fn clusters_of(route: &RouteFragment, backend: &RuleBackendRef) -> (Provenance, bool) {
+fn clusters_of(context: &ExplainContext<'_>, route: &RouteFragment, backend: &RuleBackendRef) -> (Provenance, bool) {
     let mut provenance = Provenance::new();
     let mut is_alone = true;
     for parent in &route.parents {
@@ -276,11 +276,11 @@ fn clusters_of(route: &RouteFragment, backend: &RuleBackendRef) -> (Provenance, 
         for ir_route in provenance::routes_of(parent, backend.rule) {
             let route_clusters: Vec<String> = provenance::clusters(ir_route).collect();
             for destination in provenance::destinations(ir_route) {
-                is_alone &= add_destination_clusters(clusters, destination, &route_clusters, backend);
+                is_alone &= add_destination_clusters(context, clusters, destination, &route_clusters, backend);
             }
         }
         for destination in parent.layer4_routes().filter_map(|(_, route)| route.destination()) {
-            is_alone &= add_destination_clusters(clusters, destination, &[], backend);
+            is_alone &= add_destination_clusters(context, clusters, destination, &[], backend);
         }
     }
     (provenance, is_alone)
@@ -289,6 +289,7 @@ fn clusters_of(route: &RouteFragment, backend: &RuleBackendRef) -> (Provenance, 
 /// Adds to `clusters` those of `destination` that contain `backend`, and returns whether it is alone in them.
 /// `route_clusters` are all clusters of the destination's route, which show whether each backend has its own.
 fn add_destination_clusters(
+    context: &ExplainContext<'_>,
     clusters: &mut BTreeSet<String>,
     destination: &RouteDestination,
     route_clusters: &[String],
@@ -296,7 +297,13 @@ fn add_destination_clusters(
 ) -> bool {
     let mut is_alone = true;
     for setting in &destination.settings {
-        if !backend.is_source_of(setting.metadata.as_deref()) {
+        let is_source = if setting.is_custom_backend {
+            let custom = context.custom_backend(&setting.name);
+            custom.is_some_and(|(object, _)| object.kind == backend.kind && object.object_key() == backend.key)
+        } else {
+            backend.is_source_of(setting.metadata.as_deref())
+        };
+        if !is_source {
             continue;
         }
         let has_own_cluster = route_clusters.iter().any(|name| **name == *setting.name);

@@ -523,6 +523,12 @@ pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting],
         definition
             .problem(rule.subject(), cause)
             .fix("check the Host header of the requests")
+    } else if settings.iter().any(|setting| setting.is_custom_backend) {
+        definition
+            .problem(rule.subject(), format!("Envoy gets no endpoint for {names}"))
+            .fix(format!(
+                "check the status of {names}, and that its extension server has the `Cluster` hook"
+            ))
     } else {
         definition
             .problem(rule.subject(), format!("Envoy has no endpoint for {names}"))

@@ -28,7 +28,7 @@ pub(super) fn problems(context: &ExplainContext<'_>) -> Vec<(RouteId, RuleProble
             kind: affected.rule.route.kind,
             key: affected.rule.route.key.clone(),
         };
-        for (cluster, endpoints) in unhealthy_clusters(affected.admin, &affected.rule) {
+        for (cluster, endpoints) in unhealthy_clusters(&affected) {
             problems.push((route.clone(), affected.unhealthy_backend_problem(&cluster, endpoints)));
         }
         for rule_problem in affected.down_service_problems() {
@@ -150,11 +150,7 @@ fn uses_any(rule: &ServedRule<'_>, names: &BTreeSet<&str>) -> bool {
 }
 
 /// The clusters of a rule's own backends that have no healthy endpoint, each with its number of endpoints.
-fn unhealthy_clusters(admin: &AdminFacts, rule: &ServedRule<'_>) -> Vec<(String, usize)> {
-    // A dynamic resolver has no endpoints until a request names a host.
-    if rule.ir.is_dynamic_resolver() {
-        return Vec::new();
-    }
+fn unhealthy_clusters(&RuleAtProxy { rule, ir_key, admin }: &RuleAtProxy<'_>) -> Vec<(String, usize)> {
     let mut unhealthy = Vec::new();
     for cluster in clusters(rule.ir) {
         let is_mirror = rule
@@ -165,6 +161,7 @@ fn unhealthy_clusters(admin: &AdminFacts, rule: &ServedRule<'_>) -> Vec<(String,
         if !is_mirror
             && let Some(count) = admin.endpoints.get(&cluster)
             && count.healthy == 0
+            && !rule.context.finds_endpoint_per_request(ir_key, &cluster)
         {
             unhealthy.push((cluster, count.total));
         }
@@ -177,9 +174,9 @@ pub(super) fn without_healthy_endpoints<'f>(
     context: &'f ExplainContext<'f>,
 ) -> Vec<(ServedRule<'f>, Vec<&'f DestinationSetting>)> {
     let mut found = Vec::new();
-    for RuleAtProxy { rule, ir_key: _, admin } in rules_with_down_clusters(context) {
-        for (cluster, _) in unhealthy_clusters(admin, &rule) {
-            found.push((rule, in_cluster(&rule, &cluster)));
+    for affected in rules_with_down_clusters(context) {
+        for (cluster, _) in unhealthy_clusters(&affected) {
+            found.push((affected.rule, in_cluster(&affected.rule, &cluster)));
         }
     }
     found
@@ -214,7 +211,12 @@ impl RuleAtProxy<'_> {
     fn down_service_problems(&self) -> Vec<RuleProblem> {
         let mut problems = Vec::new();
         for service in services::for_route(self.rule.ir) {
-            if !is_down(self.admin, &service.cluster) {
+            if !is_down(self.admin, &service.cluster)
+                || self
+                    .rule
+                    .context
+                    .finds_endpoint_per_request(self.ir_key, &service.cluster)
+            {
                 continue;
             }
             let count = self.admin.endpoints.get(&service.cluster).copied().unwrap_or_default();

@@ -59,7 +59,7 @@ impl Setting {
 #[derive(Clone, Debug)]
 pub(super) struct RuleBackend<'f> {
     pub(super) setting: &'f DestinationSetting,
-    /// The Service, ServiceImport or Backend.
+    /// The Service, ServiceImport, Backend or custom backend.
     pub(super) object: ReportedObject,
     pub(super) manifest: Value,
 }
@@ -67,6 +67,13 @@ pub(super) struct RuleBackend<'f> {
 impl<'f> RuleBackend<'f> {
     /// The backend that `setting` is made from; `None` if that object doesn't exist.
     pub(super) fn from_setting(context: &ExplainContext<'_>, setting: &'f DestinationSetting) -> Option<Self> {
+        if setting.is_custom_backend {
+            return context.custom_backend(&setting.name).map(|(object, manifest)| Self {
+                setting,
+                object,
+                manifest: manifest.clone(),
+            });
+        }
         let ResourceMetadata {
             kind, name, namespace, ..
         } = setting.metadata.as_deref()?;

@@ -6,6 +6,7 @@ mod authorization;
 mod cors;
 mod credentials;
 mod effect;
+pub(crate) mod ext_proc;
 pub mod owner;
 mod token;
 
@@ -181,10 +182,9 @@ pub(crate) fn run_chain(manager: &HttpConnectionManager, input: ChainInput<'_>) 
     let mut claims = HashMap::new();
 
     for filter in &manager.http_filters {
-        let per_route = PerRouteSetting::find(input.route, &filter.name);
-        if !is_enabled(filter, per_route.config) {
+        let Some(per_route) = PerRouteSetting::if_enabled(input.route, filter) else {
             continue;
-        }
+        };
         let context = FilterContext {
             filter,
             per_route: per_route.config,
@@ -231,13 +231,21 @@ impl ChainResult {
                 hint,
             });
         }
-        self.effects.push(FilterStep {
+        let mut step = FilterStep {
             filter: filter.name.clone(),
             does,
             unsure,
             policy: input.rule.and_then(|rule| owner::policy(rule, &filter.name)),
             details,
-        });
+        };
+        if ext_proc::is_added_processor(&step) {
+            step.details.push(format!("filter {}", filter.name));
+            // Envoy AI Gateway 1.1 repeats the filter of a pool for each route.
+            if self.effects.last() == Some(&step) {
+                return;
+            }
+        }
+        self.effects.push(step);
     }
 }
 
@@ -253,46 +261,48 @@ fn preflight_refusal(request: &Request, status: u32) -> Option<Refusal> {
 }
 
 /// What a route sets for one filter.
-#[derive(Default)]
 struct PerRouteSetting<'a> {
     /// The per-filter config of the route, or else of its first weighted cluster that has one.
     config: Option<&'a Any>,
-    /// Whether only some of the weighted clusters have one.
+    /// Whether that applies only to some of the weighted clusters.
     is_partial: bool,
 }
 
 impl<'a> PerRouteSetting<'a> {
-    fn find(route: Option<&'a Route>, filter: &str) -> Self {
-        let Some(route) = route else {
-            return Self::default();
-        };
-        if let Some(config) = route.typed_per_filter_config.get(filter) {
-            return Self {
-                config: Some(config),
+    /// `None` if `filter` runs for none of the route's requests.
+    fn if_enabled(route: Option<&'a Route>, filter: &HttpFilter) -> Option<Self> {
+        let of_route = route.and_then(|route| route.typed_per_filter_config.get(&filter.name));
+        let clusters = route.map(weighted_clusters).unwrap_or_default();
+        if of_route.is_some() || clusters.is_empty() {
+            return is_enabled(filter, of_route).then_some(Self {
+                config: of_route,
                 is_partial: false,
-            };
+            });
         }
 
-        let clusters = weighted_clusters(route);
-        let configs: Vec<&Any> = clusters
+        let mut configs: Vec<Option<&Any>> = clusters
             .iter()
-            .filter_map(|cluster| cluster.typed_per_filter_config.get(filter))
+            .map(|cluster| cluster.typed_per_filter_config.get(&filter.name))
+            .filter(|config| is_enabled(filter, *config))
             .collect();
-        Self {
-            config: configs.first().copied(),
-            is_partial: !configs.is_empty() && configs.len() < clusters.len(),
+        if configs.iter().any(Option::is_some) {
+            configs.retain(Option::is_some);
         }
+        Some(Self {
+            config: *configs.first()?,
+            is_partial: configs.len() < clusters.len(),
+        })
     }
 }
 
-/// Whether `filter` runs. A per-route config turns it on, unless that is a `FilterConfig` that disables it.
+/// Whether `filter` runs. A per-route config turns it on, unless that config disables it.
 fn is_enabled(filter: &HttpFilter, per_route: Option<&Any>) -> bool {
     let Some(config) = per_route else {
         return !filter.disabled;
     };
     let is_disabled_by_route = config.type_url.ends_with(".FilterConfig")
         && FilterConfig::decode(&*config.value).is_ok_and(|wrapper| wrapper.disabled);
-    !is_disabled_by_route
+    !is_disabled_by_route && !ext_proc::is_disabled_by(config)
 }
 
 /// What one filter does with the request.
@@ -321,10 +331,14 @@ fn effects(context: &FilterContext<'_>) -> Vec<FilterEffect> {
         return vec![FilterEffect::unsure(authentication::FORWARD_AUTH)];
     }
     match http_filter_effects().find(|(known, _)| *known == kind) {
-        Some((_, does)) if has_route_config => vec![FilterEffect::unsure(does)],
+        // An external processor needs no per-route config.
+        Some((_, does)) if has_route_config || kind == ext_proc::KIND => vec![FilterEffect::unsure(does)],
         Some(_) => Vec::new(),
         // A custom filter, added by a patch.
-        None => vec![FilterEffect::unsure("is unknown to this agent")],
+        None => vec![FilterEffect::unsure(format!(
+            "{} is unknown to this agent",
+            context.filter.name
+        ))],
     }
 }
 

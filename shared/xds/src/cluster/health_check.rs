@@ -138,10 +138,8 @@ pub(super) fn check_negotiates_alpn(cluster: &ClusterSource<'_>, requirements: P
 /// Whether the cluster has a gRPC check, but gets no HTTP requests. Envoy rejects it unless it is set to HTTP/2.
 pub(super) fn only_check_needs_http2(cluster: &ClusterSource<'_>) -> bool {
     let active = cluster.traffic.health_check.and_then(|check| check.active.as_ref());
-    let gets_no_requests = |setting: &DestinationSetting| {
-        let is_empty = setting.endpoints.is_empty() && !setting.is_dynamic_resolver && !setting.is_custom_backend;
-        is_empty || setting.protocol == Some(AppProtocol::Tcp)
-    };
+    let gets_no_requests =
+        |setting: &DestinationSetting| !setting.is_usable() || setting.protocol == Some(AppProtocol::Tcp);
     active.is_some_and(|active| active.grpc.is_some()) && cluster.settings.iter().all(gets_no_requests)
 }
 

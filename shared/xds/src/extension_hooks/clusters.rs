@@ -11,7 +11,7 @@ use gateway_ir::xds::Xds;
 use gateway_proto::extension as api;
 use prost::Message as _;
 
-use super::objects::resources_of_kinds;
+use super::objects::{objects_for_cluster, resources_of_kinds};
 use super::responses::named_resource;
 use super::runner::{HookError, HookRunner, HookTarget};
 use crate::table::{ResourceType, XdsResources};
@@ -57,6 +57,10 @@ fn apply_cluster_hook(
     let Some(original) = table.of(ResourceType::Cluster).get(name) else {
         return Ok(());
     };
+    let objects = objects_for_cluster(route, name);
+    if objects.is_empty() {
+        return Ok(());
+    }
     let target = HookTarget {
         hook: Hook::Cluster,
         description: &format!("cluster {name}"),
@@ -64,7 +68,7 @@ fn apply_cluster_hook(
     let body = runner.run_hook(target, original.body.clone(), |server, cluster| {
         let kinds = server.filters.iter().chain(&server.backends);
         let context = api::PostClusterExtensionContext {
-            backend_extension_resources: resources_of_kinds(kinds, &route.extension_refs),
+            backend_extension_resources: resources_of_kinds(kinds, &objects),
         };
         let request = api::PostClusterModifyRequest {
             cluster,

@@ -7,11 +7,14 @@ mod certificates;
 mod clusters;
 mod listeners;
 mod objects;
+mod picker_order;
 mod responses;
+mod route_names;
 mod routes;
 mod runner;
 mod translation;
 
+use gateway_api::envoy_gateway::extension::XdsTranslatorHook as Hook;
 use gateway_api::extension_server::HookResponses;
 use gateway_ir::xds::Xds;
 pub use objects::objects_in;
@@ -43,8 +46,10 @@ pub(super) fn apply(
         listeners::apply(ir, &mut runner, table);
     }
     patch(table);
-    if runner.is_complete() {
-        translation::apply(&ir.extension_server_policies, &mut runner, table);
+    if runner.is_complete() && runner.has_server_for(Hook::Translation) {
+        route_names::with_unique_names(ir, table, |renamed| {
+            translation::apply(&ir.extension_server_policies, &mut runner, renamed);
+        });
     }
     let (results, new_cache) = runner.finish();
     *cache = new_cache;

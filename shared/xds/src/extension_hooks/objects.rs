@@ -4,6 +4,7 @@ use bytes::Bytes;
 use gateway_api::envoy_gateway::extension::{GroupVersionKind, XdsTranslatorHook as Hook};
 use gateway_api::extension_server::HookRequest;
 use gateway_ir::route::extension_ref::UnstructuredRef;
+use gateway_ir::route::http::HttpRoute;
 use gateway_proto::extension::{self as api, ExtensionResource};
 use prost::Message as _;
 use serde_json::Value;
@@ -23,6 +24,18 @@ pub(super) fn resources_of_kinds<'k>(
         }
     }
     resources
+}
+
+/// The custom filters of `route`, and the custom backend that its `cluster` is for, if any.
+pub(super) fn objects_for_cluster(route: &HttpRoute, cluster: &str) -> Vec<UnstructuredRef> {
+    let mut objects = route.extension_refs.clone();
+    if route.splits_with_custom_backend() {
+        objects.truncate(objects.len().saturating_sub(route.custom_backends().count()));
+        if let Some((_, backend)) = route.custom_backends().find(|(name, _)| *name == cluster) {
+            objects.push(backend.clone());
+        }
+    }
+    objects
 }
 
 /// The objects included in a hook request, as JSON.

@@ -9,6 +9,7 @@ use gateway_proto::extension as api;
 use prost::Message;
 use serde_json::Value;
 
+use super::picker_order::with_sorted_pickers;
 use crate::message::encode::fields;
 use crate::message::json::{normalized, packed_json};
 use crate::message::pb::wkt::Any;
@@ -123,7 +124,10 @@ fn validated_resources(kind: ResourceType, bodies: &[Bytes]) -> Result<Resources
 }
 
 fn validated_resource(kind: ResourceType, body: &[u8]) -> Result<Arc<Resource>, String> {
-    let body = Bytes::from(validate_message(kind.message(), body)?);
+    let mut body = Bytes::from(validate_message(kind.message(), body)?);
+    if kind == ResourceType::Listener {
+        body = with_sorted_pickers(&body);
+    }
     named_resource(kind, &body).map(Arc::new)
 }
 

@@ -13,12 +13,14 @@ use prost::Message as _;
 use rustc_hash::FxHashMap;
 
 use super::clusters::{FailedClusters, cluster_names, http_routes};
-use super::objects::resources_of_kinds;
+use super::objects::{objects_for_cluster, resources_of_kinds};
 use super::runner::{HookError, HookRunner, HookTarget};
 use crate::listener::sockets::listeners_by_port;
-use crate::message::encode::{encode, fields, put_field};
+use crate::message::edit::map_field;
+use crate::message::encode::encode;
 use crate::message::pb::route::{Route, VirtualHost};
 use crate::options::XdsBuildOptions;
+use crate::route::backend_routes::backend_cluster;
 use crate::route::fail_closed;
 use crate::route::misdirected::is_misdirected_host;
 use crate::table::route_configuration::{EncodedHost, route_name};
@@ -75,18 +77,6 @@ fn host_policies<'i>(ir: &'i Xds, options: &XdsBuildOptions) -> FxHashMap<String
         }
     }
     by_config
-}
-
-/// A copy of `message` in which `change` has replaced the content of each field with this `number`.
-fn map_field(message: &Bytes, number: u32, mut change: impl FnMut(Bytes) -> Bytes) -> Vec<u8> {
-    let mut copy = Vec::with_capacity(message.len());
-    for field in fields(message) {
-        match field.content {
-            Some(content) if field.number == number => put_field(&mut copy, number, &change(message.slice(content))),
-            _ => copy.extend_from_slice(&message.slice(field.whole)),
-        }
-    }
-    copy
 }
 
 /// Applies the route hook to the routes of an encoded `host`, and then the virtual host hook to the result.
@@ -173,6 +163,11 @@ fn apply_to_route(
         return Err(HookError::Failed(error.clone()));
     }
 
+    let objects = objects_for_route(source, &route);
+    if objects.is_empty() && source.extension_server_policies.is_empty() {
+        return Ok(route);
+    }
+
     let target = HookTarget {
         hook: Hook::Route,
         description: &format!("route {}", source.name),
@@ -180,7 +175,7 @@ fn apply_to_route(
     runner.run_hook(target, route, |server, route| {
         let kinds = server.filters.iter().chain(&server.backends);
         let context = api::PostRouteExtensionContext {
-            extension_resources: resources_of_kinds(kinds, &source.extension_refs),
+            extension_resources: resources_of_kinds(kinds, &objects),
             hostnames: domains.to_vec(),
             extension_policies: resources_of_kinds(server.policies.iter(), &source.extension_server_policies),
         };
@@ -190,4 +185,15 @@ fn apply_to_route(
         }
         .encode_to_vec()
     })
+}
+
+/// The custom filters and backends that apply to `route`, an encoded route of `source`.
+fn objects_for_route(source: &HttpRoute, route: &[u8]) -> Vec<UnstructuredRef> {
+    if source.splits_with_custom_backend()
+        && let Ok(decoded) = Route::decode(route)
+        && let Some(cluster) = backend_cluster(&decoded, source)
+    {
+        return objects_for_cluster(source, cluster);
+    }
+    source.extension_refs.clone()
 }

@@ -184,11 +184,15 @@ impl<'a> HookRunner<'a> {
     /// Reports that a route is closed.
     pub(super) fn report_closed_route(&mut self, route: &str, error: &str) {
         let message = format!("{error}; the route returns 500 until the server has processed it");
-        self.results.problems.push(XdsProblem {
+        let problem = XdsProblem {
             object: route.into(),
             feature: FAILED_CLOSED,
             message,
-        });
+        };
+        // The routes of its backends follow each other.
+        if self.results.problems.last() != Some(&problem) {
+            self.results.problems.push(problem);
+        }
     }
 
     /// Reports that the IR listener `listener` is served without a certificate.

@@ -235,3 +235,17 @@ fn translation_hook_replaces_only_the_resource_types_it_was_sent() {
         (1, 1, 1)
     );
 }
+
+#[test]
+fn endpoints_of_a_cluster_that_a_hook_removes_are_not_served() {
+    let options = options(json!([server("a", "One", &["Translation"], false)]));
+    let (translated, _) = run_hooks_to_completion(&options, |request| {
+        let sent = api::PostTranslateModifyRequest::decode(request.request.clone()).unwrap();
+        encoded_response(api::PostTranslateModifyResponse {
+            clusters: sent.clusters.into_iter().take(1).collect(),
+            ..api::PostTranslateModifyResponse::default()
+        })
+    });
+    let endpoints = translated.table.of(ResourceType::Endpoints).iter();
+    assert_eq!(endpoints.map(|resource| &*resource.name).collect::<Vec<_>>(), ["b"]);
+}

@@ -4,9 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use prost::{Message, Name};
 
-use super::encode::{encode, fields, put_message};
+use super::encode::{encode, fields, put_field, put_message};
 
 /// Encodes `edited`, which was decoded from `original`, with the fields that decoding dropped.
 ///
@@ -21,6 +22,18 @@ pub(crate) fn encode_edited<M: Message + Name + Default>(original: &[u8], edited
         }
         _ => after,
     }
+}
+
+/// A copy of `message` in which `change` has replaced the content of each field with this `number`.
+pub(crate) fn map_field(message: &Bytes, number: u32, mut change: impl FnMut(Bytes) -> Bytes) -> Vec<u8> {
+    let mut copy = Vec::with_capacity(message.len());
+    for field in fields(message) {
+        match field.content {
+            Some(content) if field.number == number => put_field(&mut copy, number, &change(message.slice(content))),
+            _ => copy.extend_from_slice(&message.slice(field.whole)),
+        }
+    }
+    copy
 }
 
 /// One value of a field.
@@ -85,7 +98,6 @@ fn merge_resized_list<'m>(original: Vec<Item<'m>>, before: Vec<Item<'m>>, after:
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::message::encode::put_field;
     use crate::message::pb::route::{Route, RouteConfiguration};
 
     /// A message with a name, `children` in field `number`, and perhaps a field that Envoy lacks.

@@ -55,7 +55,7 @@ fn weighted(destination: &RouteDestination, shared: &SharedClusters) -> Result<R
         clusters.push(cluster_weight(MISSING_CLUSTER, unavailable));
     }
     for setting in &destination.settings {
-        if !setting.endpoints.is_empty() || setting.is_dynamic_resolver {
+        if setting.is_usable() {
             clusters.push(backend_cluster_weight(setting)?);
         }
     }

@@ -1,7 +1,7 @@
 //! Translates one IR route to an Envoy route.
 
 pub(super) mod action;
-pub(super) mod backend_paths;
+pub(super) mod backend_routes;
 pub(super) mod direct_response;
 pub(super) mod hash_policy;
 pub(super) mod headers;

@@ -28,7 +28,7 @@ use crate::message::rules;
 use crate::problem::{BuildError, XdsProblem};
 use crate::route::action::SharedClusters;
 use crate::route::timeout::max_stream_duration;
-use crate::route::{backend_paths, envoy_route};
+use crate::route::{backend_routes, envoy_route};
 use crate::tls::secrets;
 
 /// All a fragment depends on besides its route.
@@ -51,7 +51,7 @@ pub(crate) struct RouteContext<'a> {
 pub(crate) struct XdsFragment {
     /// The encoded Envoy route; `None` if the IR route can't be translated. It shares its memory with its virtual host.
     pub(crate) route: Option<Bytes>,
-    /// The encoded routes that come before `route`, if its backends rewrite the path differently.
+    /// The encoded routes that come before `route`, if each of its backends needs its own.
     pub(crate) backend_routes: Box<[Bytes]>,
     /// Its clusters, endpoints and secrets.
     pub(crate) contributions: Box<[Contribution]>,
@@ -176,7 +176,7 @@ fn encode_route(source: &HttpRoute, context: &RouteContext<'_>, closed: bool) ->
         route.request_headers_to_remove.push(header.to_owned());
     }
 
-    let backend_routes = backend_paths::split(&mut route, source)
+    let backend_routes = backend_routes::split(&mut route, source)
         .iter()
         .map(|backend_route| encode_with_metadata(backend_route, source))
         .collect();

@@ -11,7 +11,7 @@ const NAME: u32 = 1;
 /// The field number of `VirtualHost.domains`.
 const DOMAINS: u32 = 2;
 /// The field number of `Route.name`.
-const ROUTE_NAME: u32 = 14;
+pub(crate) const ROUTE_NAME: u32 = 14;
 
 /// Envoy's default size limit for direct responses, in bytes.
 const DEFAULT_BODY: usize = 4 * 1024;

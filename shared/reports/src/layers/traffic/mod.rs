@@ -9,8 +9,6 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use envoy_types::pb::envoy::config::cluster::v3::Cluster;
-use envoy_types::pb::envoy::config::cluster::v3::cluster::ClusterDiscoveryType;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_evidence::live::{AdminFacts, EndpointCount, InfraFacts, MaybeKnown, ProxyFacts};
 use gateway_evidence::requests::RuleId;
@@ -22,10 +20,9 @@ use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::{count, list};
 use gateway_ir::destination::BackendCluster;
 use gateway_xds::plain_name;
-use gateway_xds::table::ResourceType;
-use prost::Message as _;
 
 use super::delivery::proxies;
+use super::snapshot::why_never_published;
 use super::{endpoints, processes, rollout};
 use crate::facts::ExplainContext;
 use crate::facts::index::XdsIndex;
@@ -77,6 +74,9 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
             Ok(proxies) => proxies,
             Err(reason) => return context.undecided_layer(LayerName::Warming, &reason),
         };
+        if let Some(reason) = why_never_published(context, ir_key) {
+            return LayerResult::unknown(LayerName::Warming, &reason);
+        }
         observed.add_fleet(&FleetResources::new(context, subject, ir_key, generated), proxies);
         blame_fleet(context, subject, ir_key, generated, &mut observed.problems);
     }
@@ -109,7 +109,7 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
     } else if observed.queried == 0 {
         LayerResult::unknown(LayerName::Warming, "no connected proxy can be queried")
     } else {
-        let mut summary = observed.describe(provenance);
+        let mut summary = observed.describe(context, provenance);
         // The counts of a Route itself have no listener.
         let has_own_counts = stages.iter().any(|counts| counts.listener.is_empty());
         if !has_own_counts && let Some(note) = requests::idle_note(context, subject, provenance) {
@@ -244,7 +244,7 @@ impl<'a> ProxyObservations<'a> {
     }
 
     /// `2 proxies serve, at 10.0.0.1, 3 healthy endpoints`.
-    fn describe(&self, provenance: &Provenance) -> String {
+    fn describe(&self, context: &ExplainContext<'_>, provenance: &Provenance) -> String {
         let mut parts = vec![match (self.queried, self.not_queried) {
             (1, 0) => "1 proxy serves".to_owned(),
             (queried, 0) => format!("{queried} proxies serve"),
@@ -254,23 +254,19 @@ impl<'a> ProxyObservations<'a> {
             parts.push(format!("at {}", list(&self.addresses, "and")));
         }
         parts.extend_from_slice(&self.access_notes);
-        if provenance.values().any(|generated| !generated.clusters.is_empty()) {
+        let has_request_endpoints = |(ir_key, generated): (&Arc<str>, &GeneratedResources)| {
+            generated
+                .clusters
+                .iter()
+                .any(|name| context.finds_endpoint_per_request(ir_key, name))
+        };
+        if self.healthy_endpoints.is_empty() && provenance.iter().any(has_request_endpoints) {
+            parts.push("an endpoint is chosen for each request".to_owned());
+        } else if provenance.values().any(|generated| !generated.clusters.is_empty()) {
             parts.push(count(self.healthy_endpoints.len(), "healthy endpoint"));
         }
         parts.join(", ")
     }
-}
-
-/// Whether `cluster` resolves the host of each request.
-fn is_dynamic_resolver(context: &ExplainContext<'_>, ir_key: &str, cluster: &str) -> bool {
-    if let Ok(table) = context.table(ir_key)
-        && let Some(resource) = table.of(ResourceType::Cluster).get(cluster)
-        && let Ok(cluster) = Cluster::decode(resource.body.as_ref())
-        && let Some(ClusterDiscoveryType::ClusterType(custom)) = cluster.cluster_discovery_type
-    {
-        return custom.name.ends_with("dynamic_forward_proxy");
-    }
-    false
 }
 
 /// What decides whether a cluster's endpoints work.
@@ -319,8 +315,7 @@ impl<'a> FleetResources<'a> {
                 return HealthSource::Requests;
             }
         }
-        // A dynamic resolver has no endpoints until requests name their hosts.
-        if is_dynamic_resolver(self.context, self.ir_key, cluster) {
+        if self.context.finds_endpoint_per_request(self.ir_key, cluster) {
             return HealthSource::Requests;
         }
         HealthSource::Counters
@@ -454,7 +449,7 @@ impl<'a> FleetResources<'a> {
         name: &str,
         endpoint_count: &EndpointCount,
     ) -> Option<ResourceProblem> {
-        if endpoint_count.healthy > 0 {
+        if endpoint_count.healthy > 0 || self.context.finds_endpoint_per_request(self.ir_key, name) {
             return None;
         }
 

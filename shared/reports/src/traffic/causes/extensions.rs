@@ -1,16 +1,16 @@
-//! The problem for requests that a Lua script, a Wasm module or an external processor refuses.
+//! The problem for requests that a Lua script, a Wasm module or an external processor refuses or fails.
 
 use gateway_api::raw_object::RawKind::{EnvoyExtensionPolicy, SecurityPolicy};
 use gateway_evidence::cause::Cause;
 use gateway_evidence::login_failure::LoginFailure;
 use gateway_evidence::requests::{OutcomeGroup, RequestOutcome};
-use gateway_findings::catalogue::{ALL_DENIED, ENVOY_ERROR};
+use gateway_findings::catalogue::{ALL_DENIED, ENVOY_ERROR, SERVICE_UNAVAILABLE};
 use gateway_findings::problem::Problem;
 use gateway_findings::words::list;
 
 use crate::traffic::causes::details::Detail;
 use crate::traffic::rule::{ServedRule, Setting};
-use crate::traffic::stages;
+use crate::traffic::{services, stages};
 
 /// The extensions that choose their own response code details, each with its field.
 const WITH_OWN_DETAILS: [(&str, &str); 3] = [
@@ -47,4 +47,34 @@ pub(super) fn refusal(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option
     let cause = format!("{names} of {object} refuses requests with {}", stages::status(outcome));
     let fix = format!("if that isn't intended, correct the code or the settings in `{path}` of {object}");
     Some(definition.problem(object.clone(), cause).at(path).fix(fix))
+}
+
+/// Whether `responses` fail at an external processor that no policy of `rule` names.
+pub(super) fn fails_at_added_processor(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> bool {
+    let outcome = &responses.outcome;
+    match responses.cause() {
+        Cause::ExtProc => services::for_route(rule.ir)
+            .iter()
+            .all(|service| service.cause != Some(Cause::ExtProc)),
+        // Envoy gives a reason for its own responses. An endpoint picker that finds no endpoint gives none.
+        Cause::Envoy => {
+            let has_no_reason = outcome.details.is_empty() && outcome.flags.is_empty();
+            has_no_reason && rule.ir.custom_backends().next().is_some() && senders(rule, outcome).is_empty()
+        }
+        _ => false,
+    }
+}
+
+/// The problem for requests that fail at an external processor that no policy names.
+pub(super) fn added_processor_failure(rule: &ServedRule<'_>) -> Problem {
+    let cause = "an external processor that an extension server or a patch adds can't be reached, or responds too late or with an error";
+    let mut problem = SERVICE_UNAVAILABLE.problem(rule.subject(), cause);
+    for (setting, _) in rule.ir.custom_backends() {
+        if let Some((backend, _)) = rule.context.custom_backend(setting) {
+            problem = problem.fix(format!(
+                "check that {backend} has ready pods, and that its endpoint picker runs if it has one"
+            ));
+        }
+    }
+    problem.fix("check that the processors run; `kubectl gateway trace URL` lists those of a request")
 }

@@ -114,6 +114,9 @@ fn by_cause(
         Cause::RequestHeaders if outcome.status == 431 || Detail::Headers.is_in(outcome) => {
             headers_too_large(rule, outcome)?
         }
+        Cause::ExtProc | Cause::Envoy if extensions::fails_at_added_processor(rule, responses) => {
+            extensions::added_processor_failure(rule)
+        }
         Cause::ExtProc if Detail::AnyTimeout.is_in(outcome) => services::slow_processor(rule)?,
         Cause::Jwks | Cause::ExtAuth | Cause::ExtProc | Cause::Oidc => unavailable_service(rule, cause)?,
         Cause::RateLimitService => unavailable_rate_limit_service(rule)?,
@@ -148,8 +151,14 @@ pub(super) fn proven_backend_failure(
     }
 }
 
-/// The Service or Backend behind the service of `rule` that makes requests fail with `cause`.
-pub(super) fn service_backend(rule: &ServedRule<'_>, cause: Cause) -> Option<ReportedObject> {
+/// The Service or Backend behind the service of `rule` that makes `responses` fail. For a processor that an extension
+/// server adds, it is the custom backend.
+pub(super) fn service_backend(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option<ReportedObject> {
+    let cause = responses.cause();
+    if extensions::fails_at_added_processor(rule, responses) {
+        let backend = rule.backend(responses)?;
+        return backend.setting.is_custom_backend.then_some(backend.object);
+    }
     let services = services::for_route(rule.ir);
     let service = services.iter().find(|service| service.cause == Some(cause))?;
     Some(service.backend(rule)?.object)

@@ -1,9 +1,12 @@
 //! The problems for lines that Envoy logs.
 
+use std::sync::Arc;
+
 use gateway_evidence::history::{OutcomeKey, RecordedRequest, RuleHistory, TimeSpent, TrafficHistory};
 use gateway_evidence::live::LiveEvidence;
 use gateway_evidence::requests::{ClientSet, RuleId};
 use gateway_fixtures::{translate, with_class};
+use gateway_ir::route::extension_ref::UnstructuredRef;
 use gateway_resources::decode;
 
 use super::*;
@@ -267,4 +270,43 @@ fn outcome_from_the_history_has_a_cause_and_a_fix_without_details() {
             "{problem:?}"
         );
     }
+}
+
+#[test]
+fn invalid_message_of_a_processor_that_no_policy_names_blames_an_added_processor() {
+    let problem = Scene::default().problem("500 -", "spurious_message -");
+    assert_eq!(problem.code, catalogue::SERVICE_UNAVAILABLE);
+    assert!(
+        problem.cause.contains("an extension server or a patch adds"),
+        "{}",
+        problem.cause
+    );
+}
+
+#[test]
+fn error_without_a_reason_blames_an_added_processor_only_at_a_custom_backend() {
+    let outcome = translate(decode::applied("f", &with_class(MANIFESTS)));
+    let sources = Sources::default();
+    let context = ExplainContext::new(&outcome, &sources, None);
+    let to_service = ServedRule::from_envoy_name(&context, "shop/edge", RULE, None).unwrap();
+
+    let mut ir = to_service.ir.clone();
+    ir.extension_refs.push(UnstructuredRef::default());
+    Arc::make_mut(ir.destination.as_mut().unwrap()).settings[0].is_custom_backend = true;
+    let to_pool = ServedRule { ir: &ir, ..to_service };
+
+    let line = RequestLogLine {
+        status: 503,
+        route: RULE,
+        cluster: RULE,
+        ..RequestLogLine::default()
+    };
+    assert_eq!(
+        problem_for_request(&to_service, &line).unwrap().code,
+        catalogue::ENVOY_ERROR
+    );
+    assert_eq!(
+        problem_for_request(&to_pool, &line).unwrap().code,
+        catalogue::SERVICE_UNAVAILABLE
+    );
 }

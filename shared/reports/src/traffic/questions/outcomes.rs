@@ -277,7 +277,7 @@ impl<'a> RuleOutcomes<'a> {
                 }
                 Some(backend.object.clone())
             }
-            None => causes::service_backend(rule, group.cause()),
+            None => causes::service_backend(rule, group),
         };
         RuleProblem {
             status: Some(group.outcome.status),

@@ -136,9 +136,13 @@ impl<'a> RuleTraffic<'a> {
     /// Whether the rule still has the endpoint with this `address`.
     pub(in crate::traffic) fn has_endpoint(&self, address: &str) -> bool {
         let Ok(address) = address.parse() else { return true };
-        // A dynamic resolver has no endpoints in its configuration.
+        // A dynamic resolver or a custom backend has no endpoints in its configuration.
         let has_none = self.settings.iter().all(|setting| setting.endpoints.is_empty());
-        has_none || self.settings.iter().any(|setting| may_have_endpoint(setting, address))
+        has_none
+            || self
+                .settings
+                .iter()
+                .any(|setting| setting.is_custom_backend || may_have_endpoint(setting, address))
     }
 
     /// The backends that had requests.

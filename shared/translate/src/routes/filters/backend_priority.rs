@@ -108,7 +108,7 @@ pub fn is_ineffective(route: &IrRoute) -> bool {
     let mut priorities = destination
         .settings
         .iter()
-        .filter(|setting| !setting.endpoints.is_empty())
+        .filter(|setting| setting.is_usable())
         .map(|setting| setting.priority.unwrap_or(0));
     let Some(first) = priorities.next() else {
         return false;
@@ -120,6 +120,10 @@ pub fn is_ineffective(route: &IrRoute) -> bool {
 /// Why the route's backends need separate clusters, and how to avoid that.
 pub fn why_separate(route: &IrRoute) -> (&'static str, &'static str) {
     match route.destination.as_deref() {
+        Some(destination) if destination.has_custom_backend() => (
+            "an extension server makes the cluster of one of them",
+            "move the custom backend to a rule of its own",
+        ),
         Some(destination) if destination.has_filters_in_settings() => (
             "a backendRef has filters",
             "move the filters from the backendRefs to the rule",

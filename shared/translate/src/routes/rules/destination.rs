@@ -179,11 +179,6 @@ fn priority(setting: &DestinationSetting) -> u32 {
     setting.priority.unwrap_or(0)
 }
 
-/// Whether Envoy can send requests to the backend.
-fn is_usable(setting: &DestinationSetting) -> bool {
-    !setting.endpoints.is_empty() || setting.is_custom_backend || setting.is_dynamic_resolver
-}
-
 impl Backends {
     /// Records a reference that can't be used for another reason than a lack of endpoints.
     fn record_broken(&mut self, reference: &HttpBackendRef, setting: &DestinationSetting) {
@@ -242,7 +237,7 @@ impl Backends {
         let active_priority = self
             .settings
             .iter()
-            .filter(|setting| is_usable(setting))
+            .filter(|setting| setting.is_usable())
             .map(priority)
             .min();
         let settings = std::mem::take(&mut self.settings);
@@ -250,7 +245,7 @@ impl Backends {
         for (setting, cluster) in settings.into_iter().zip(clusters) {
             let is_broken_and_active =
                 self.broken.contains(&setting.name) && Some(priority(&setting)) == active_priority;
-            if is_usable(&setting) || is_broken_and_active {
+            if setting.is_usable() || is_broken_and_active {
                 self.settings.push(setting);
                 self.clusters.push(cluster);
             }

@@ -1,4 +1,5 @@
-//! Path rewrites on backendRefs. Envoy rewrites paths only for a whole route, so each backend gets a route of its own.
+//! A route for each backend, where backends need different route settings. Envoy rewrites paths only for a whole route,
+//! and an extension server configures a whole route for a custom backend.
 //!
 //! These routes have the same name and match. Each but the last also has a runtime fraction: the weights up to its own.
 //! Envoy compares all fractions with the same random number, so each route gets its backend's share.
@@ -16,9 +17,11 @@ use crate::message::pb::route::{Route, RouteAction, WeightedCluster};
 use crate::message::pb::types::FractionalPercent;
 use crate::message::pb::types::fractional_percent::DenominatorType;
 
-/// Applies the path rewrites of the backends of `source` to `route`. Returns the routes that must come before it.
+/// Applies the path rewrites of the backends of `source` to `route`, and separates its custom backends. Returns the routes
+/// that must come before it.
 pub(crate) fn split(route: &mut Route, source: &HttpRoute) -> Vec<Route> {
-    if rewrites(source).next().is_none() {
+    let has_custom_backend = source.splits_with_custom_backend();
+    if !has_custom_backend && rewrites(source).next().is_none() {
         return Vec::new();
     }
     let Some(original) = WeightedRoute::new(route, source) else {
@@ -30,7 +33,7 @@ pub(crate) fn split(route: &mut Route, source: &HttpRoute) -> Vec<Route> {
     };
 
     let last_rewrite = rewrite_of(last, source);
-    if others.iter().all(|cluster| rewrite_of(cluster, source) == last_rewrite) {
+    if !has_custom_backend && others.iter().all(|cluster| rewrite_of(cluster, source) == last_rewrite) {
         *route = original.copy_for(clusters.clone(), last_rewrite);
         return Vec::new();
     }
@@ -46,6 +49,14 @@ pub(crate) fn split(route: &mut Route, source: &HttpRoute) -> Vec<Route> {
     }
     *route = original.copy_for(vec![last.clone()], last_rewrite);
     earlier_routes
+}
+
+/// The cluster of `route`, if that is the route of one backend of `source`.
+pub(crate) fn backend_cluster<'a>(route: &'a Route, source: &'a HttpRoute) -> Option<&'a str> {
+    match WeightedRoute::new(route, source)?.weighted.clusters.as_slice() {
+        [only] => Some(&only.name),
+        _ => None,
+    }
 }
 
 /// An Envoy route that splits its requests by weight.
