@@ -285,6 +285,8 @@ fn listener_whose_certificate_is_not_issued_yet_is_progressing_and_degrades_noth
             )
         };
         let mut release = Release::healthy();
+        // A patch for a listener that isn't served is an error of its own.
+        release.objects.remove("EnvoyPatchPolicy/buffers");
         release.edit("Gateway/edge", &only_listener(8443));
         release.edit("ListenerSet/secure", &only_listener(9443));
         release.edit("HTTPRoute/web", "parentRefs: [{name: edge}]");

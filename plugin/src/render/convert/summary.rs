@@ -207,7 +207,8 @@ impl Lines<'_> {
     fn open_decisions(&mut self, decisions: &[Decision]) {
         for decision in decisions.iter().filter(|decision| !decision.accepted) {
             let mut text = format!("--accept {} for {}", decision.id, decision.subject);
-            if !decision.ingresses.is_empty() {
+            let with_subject = decisions.iter().filter(|other| other.subject == decision.subject);
+            if with_subject.count() > 1 && !decision.ingresses.is_empty() {
                 let ingresses = Vec::from_iter(decision.ingresses.iter().map(String::as_str));
                 text = format!("{text} ({})", self.names(&ingresses));
             }

@@ -27,6 +27,7 @@ pub(crate) fn predict(servers: &Servers<'_>, controller: &NginxController, reque
         return Outcome::Status { status: 404 }.into();
     };
     if request.is_secure
+        && named.is_some()
         && request.server_name == ServerName::Host
         && let Some((_, endpoint)) = server.passthrough()
     {

@@ -164,8 +164,10 @@ impl ProxyServicePort {
 impl ProxyService {
     /// The annotation with which the load balancer sends a PROXY protocol header at `port`.
     pub fn proxy_header_at(&self, port: &ProxyServicePort) -> Option<&'static str> {
-        let of_port = port.tls_annotation.filter(|_| port.tls_termination().is_none());
-        self.proxy_header_annotation.or(of_port)
+        if port.tls_termination().is_some() {
+            return self.proxy_header_annotation;
+        }
+        self.proxy_header_annotation.or(port.tls_annotation)
     }
 
     fn read(service: &Value, objects: &ServiceObjects<'_>) -> Self {
@@ -189,8 +191,10 @@ impl ProxyService {
             if let Some(number) = port.get("port").and_then(Value::as_i64) {
                 let protocol = protocol_of(port);
                 let termination = annotations::tls_termination(service, string_at(port, "/name"), number);
-                let own_header =
-                    annotations::proxy_header(service, number).filter(|_| proxy_header_annotation.is_none());
+                let own_header = match proxy_header_annotation {
+                    Some(_) => None,
+                    None => annotations::proxy_header(service, number),
+                };
                 ports.push(ProxyServicePort {
                     port: number,
                     protocol: protocol.to_owned(),

@@ -583,9 +583,10 @@ impl ReconcilerState {
             .as_ref()
             .and_then(|inputs| inputs.fleet.infra.proxy.as_ref());
         let is_obsolete = state.is_deleting && state.is_desired();
-        let failure = failure
-            .filter(|_| !is_obsolete)
-            .map(|failure| failure.describe(rendered));
+        let failure = match failure {
+            Some(failure) if !is_obsolete => Some(failure.describe(rendered)),
+            _ => None,
+        };
         match &failure {
             None => state.reset_backoff(),
             Some(message) => {

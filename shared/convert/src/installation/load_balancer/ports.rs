@@ -37,7 +37,7 @@ impl ControllerPorts {
     /// The ports that the chart writes for the values `own`. Those of the `external` Service are the defaults.
     pub(in crate::installation) fn from_values(own: &Value, external: &Value) -> Self {
         let mut ports = Vec::new();
-        for ((name, number), switch) in USUAL.into_iter().zip(["enableHttp", "enableHttps"]) {
+        for (name, number, switch) in [("http", "80", "enableHttp"), ("https", "443", "enableHttps")] {
             if external.get(switch) == Some(&Value::Bool(false)) {
                 continue;
             }
