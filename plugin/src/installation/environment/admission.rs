@@ -12,7 +12,7 @@ use crate::cluster::Cluster;
 use crate::installation::apply::certificates_needed;
 use crate::installation::facts::permissions::{RequiredPermission, is_allowed, permission};
 use crate::installation::facts::{ClusterState, NamespaceProblem};
-use crate::installation::live::{self, DryRunResponse, MAX_CONCURRENT_REQUESTS};
+use crate::installation::live::{self, DryRunResponse};
 use crate::installation::objects::key;
 
 /// Where an object is sent whose namespace doesn't exist yet. Many clusters have rules only for the first of them.
@@ -81,9 +81,9 @@ impl AdmissionTest<'_> {
         parts.extend(managed.iter().map(|workload| (workload, DryRunPart::ManagedPod)));
 
         let mut results = Vec::new();
-        for batch in parts.chunks(MAX_CONCURRENT_REQUESTS) {
-            let tests = batch.iter().map(|(object, part)| self.test(object, *part));
-            results.extend(futures::future::try_join_all(tests).await?);
+        // One at a time: validating all CRDs at once takes a small API server longer than the request timeout.
+        for (object, part) in parts {
+            results.push(self.test(object, part).await?);
         }
         Ok(results)
     }
