@@ -144,6 +144,38 @@ async fn a_listener_certificate_alerts_before_and_after_it_expires() {
     expect_alerts(&prometheus, &[]).await;
 }
 
+/// Sends requests until the agent has the metric `series`, and has logged the failure.
+async fn send_until_reported_as_failing(host: &StandaloneAgent, series: &str) {
+    let log = host.log();
+    let (_, after) = log.split_once("admin=127.0.0.1:").expect("the agent logs its address");
+    let port = after.split_whitespace().next().and_then(|port| port.parse().ok());
+    let admin: u16 = port.expect("the address has a port");
+    wait::within(Duration::from_mins(1), series, async || {
+        get("x/").send(ports::HTTP).await?;
+        let metrics = get("localhost/metrics").send(admin).await?.body;
+        ensure!(metrics.contains(series), "{metrics}");
+        ensure!(host.log().contains("TrafficFailing"), "{}", host.log());
+        Ok(())
+    })
+    .await
+    .expect("the failure is reported");
+}
+
+#[tokio::test]
+async fn route_with_requests_for_a_missing_service_is_reported_as_failing() {
+    let gateway = GATEWAY.replace("port: 8080", &format!("port: {}", ports::HTTP));
+    let route = http_route("checkout", "  rules: [{backendRefs: [{name: crat, port: 80}]}]");
+    let cart = service("shop", "cart", &[]);
+    let program = env!("CARGO_BIN_EXE_agent_under_test");
+    let host = StandaloneAgent::start(program, &envoy::binary(), &[&gateway, &route, &cart]);
+    get("x/")
+        .send_until(ports::HTTP, |response| response.status == 500, || host.log())
+        .await;
+
+    let series = r#"gateway_route_traffic_problem{kind="HTTPRoute",route="shop/checkout",level="error","#;
+    send_until_reported_as_failing(&host, series).await;
+}
+
 #[tokio::test]
 async fn failing_route_gets_a_metric_and_a_log_line_and_can_be_acknowledged() {
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {}", ports::HTTP));
@@ -168,20 +200,9 @@ spec:
         .send_until(ports::HTTP, |response| response.status == 503, || host.log())
         .await;
 
-    let log = host.log();
-    let (_, after) = log.split_once("admin=127.0.0.1:").unwrap();
-    let admin: u16 = after.split_whitespace().next().unwrap().parse().unwrap();
     let series =
         r#"gateway_route_traffic_problem{kind="HTTPRoute",route="shop/checkout",level="error",code="EGX-5119"} 1"#;
-    wait::within(Duration::from_mins(1), series, async || {
-        request.send(ports::HTTP).await?;
-        let metrics = get("localhost/metrics").send(admin).await?.body;
-        ensure!(metrics.contains(series), "{metrics}");
-        ensure!(host.log().contains("TrafficFailing"), "{}", host.log());
-        Ok(())
-    })
-    .await
-    .unwrap();
+    send_until_reported_as_failing(&host, series).await;
 
     host.write(
         "policy.yaml",
