@@ -99,7 +99,7 @@ TOOLS = [
         "openssl",
         sources=(Conda("openssl=3"),),
         otherwise="sudo hack/get-debian.sh openssl",
-        tests=("e2e examples::.*jwt",),
+        tests=("e2e examples::.*jwt", "integration features::kubeconfig::"),
     ),
     Tool(
         "chromium",
@@ -112,7 +112,7 @@ TOOLS = [
         "kubectl",
         sources=(Conda("kubernetes-client=1.32.3"),),
         otherwise="brew install kubernetes-cli",
-        tests=("integration trees::",),
+        tests=("integration trees::", "integration features::kubeconfig::"),
     ),
     Tool(
         "helm",

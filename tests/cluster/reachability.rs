@@ -83,8 +83,7 @@ async fn with_closed_ports(admin: &Kubectl, developer: &Kubectl) -> anyhow::Resu
     Ok(())
 }
 
-/// `kubectl proxy` authenticates a user whose token, as with Rancher, or certificate, as with Teleport, the cluster
-/// doesn't know.
+/// `kubectl proxy` authenticates a user who has no credentials for the cluster, or only a certificate of another CA.
 pub(crate) async fn user_behind_an_authenticating_proxy_gets_answers_from_the_cluster(
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
@@ -103,7 +102,7 @@ pub(crate) async fn user_behind_an_authenticating_proxy_gets_answers_from_the_cl
     let file = tempfile::NamedTempFile::new()?;
     let user = Kubectl::with_kubeconfig(file.path().to_owned());
     let notes = ["can't authenticate you", FROM_CLUSTER, "missing without the agent"];
-    for credentials in [json!({"token": "of-a-proxy"}), certificate] {
+    for credentials in [json!({}), certificate] {
         let kubeconfig = json!({
             "apiVersion": "v1", "kind": "Config", "current-context": "c",
             "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u", "namespace": namespace}}],

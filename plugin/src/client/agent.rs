@@ -41,7 +41,7 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status, Streaming};
 
-use super::agent_errors::{connection_failure, is_connection_error, refused};
+use super::agent_errors::{connection_failure, is_connection_error, refused, tunnel_failure};
 use super::location::{AgentLocation, local, url};
 use super::queries::{Queries, manifest, needs_agent};
 use crate::args::connection::ConnectionFlags;
@@ -382,7 +382,8 @@ impl RunningAgent<'_> {
             AgentLocation::Local => local(std::env::home_dir().as_deref()),
             AgentLocation::Cluster { namespace } => {
                 let cluster = Cluster::connect(self.connection).await?;
-                let (tunnel, identity) = tunnel::open(&cluster, namespace).await?;
+                let opened = tunnel::open(&cluster, namespace).await;
+                let (tunnel, identity) = opened.map_err(|failure| tunnel_failure(&self.location, failure))?;
                 return Ok((tunnel_channel(tunnel, &self.location).await?, identity));
             }
             AgentLocation::Bundle(name) => return Err(needs_agent(name)),

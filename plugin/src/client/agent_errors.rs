@@ -1,7 +1,6 @@
 //! Turns the errors of a call to the agent into failures with hints.
 
 use gateway_plugin_input::exit::{ASK_FOR_PERMISSION, Exit, Failure, FailureCause};
-use tokio_rustls::rustls::{self, AlertDescription};
 use tonic::{Code, Status};
 
 use super::location::AgentLocation;
@@ -41,9 +40,6 @@ pub(super) fn refused(location: &AgentLocation, connection: &ConnectionFlags, st
         Code::Unauthenticated if is_in_cluster => not_authenticated(location, message),
         Code::Unauthenticated => undetermined(&format!("can't authenticate you: {message}"))
             .hint("log in again, or choose another user: --context, --user"),
-        Code::Unknown | Code::Unavailable | Code::Cancelled if is_certificate_rejected(status) => {
-            connection_failure(location, status)
-        }
         Code::Unimplemented => undetermined("doesn't support this query")
             .hint("the agent may be older than the plugin: check with `kubectl gateway version`"),
         _ if is_connection_error(status) => {
@@ -56,23 +52,18 @@ pub(super) fn refused(location: &AgentLocation, connection: &ConnectionFlags, st
 
 /// The failure of a connection to the agent.
 pub(super) fn connection_failure(location: &AgentLocation, error: &(dyn std::error::Error + 'static)) -> Failure {
-    if is_certificate_rejected(error) {
-        return not_authenticated(location, "the cluster's CA didn't sign your client certificate");
-    }
     Failure::new(
         Exit::Undetermined,
         format!("{location} doesn't respond: {}", error_chain(error)),
     )
 }
 
-/// h2 gives its streams only the text of an IO error, so the alert can't be found by its type.
-fn is_certificate_rejected(error: &(dyn std::error::Error + 'static)) -> bool {
-    let text = error_chain(error);
-    // The second alert is for another CA with the name of the cluster's.
-    let alerts = [AlertDescription::UnknownCA, AlertDescription::DecryptError];
-    alerts
-        .into_iter()
-        .any(|alert| text.contains(&rustls::Error::AlertReceived(alert).to_string()))
+/// The failure of a tunnel, with the hints for a rejected client certificate.
+pub(super) fn tunnel_failure(location: &AgentLocation, failure: Failure) -> Failure {
+    match failure.cause() {
+        Some(FailureCause::NotAuthenticated) => not_authenticated(location, &failure.to_string()),
+        _ => failure,
+    }
 }
 
 /// The failure for credentials that the API server has just accepted, and the agent doesn't.

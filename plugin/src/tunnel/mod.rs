@@ -16,7 +16,7 @@ use std::time::Duration;
 use futures::stream::FuturesUnordered;
 use gateway_findings::shell::ShellCommand;
 use gateway_install::{API_PORT, AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, InstallKind, NAME, TUNNEL_PORT};
-use gateway_plugin_input::exit::{Exit, Failure};
+use gateway_plugin_input::exit::{Exit, Failure, FailureCause};
 use gateway_tls_client::ByteStream;
 use hyper::header::{AUTHORIZATION, CONNECTION, HeaderValue, RETRY_AFTER, UPGRADE};
 use hyper::{Request, Response, StatusCode};
@@ -24,6 +24,7 @@ use hyper_util::rt::TokioIo;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::client::{Body, ConfigExt as _, UpgradeConnectionError};
 use kube::{Api, Config};
+use tokio::io::AsyncBufReadExt as _;
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -66,7 +67,7 @@ pub type Tunnel = TlsStream<Box<dyn ByteStream>>;
 /// A tunnel to the agent in `namespace`, and the metadata that identifies the caller in each request.
 ///
 /// # Errors
-/// When there is no agent, it can't be reached, or the peer isn't the agent.
+/// When there is no agent, it can't be reached, it rejects the client certificate, or the peer isn't the agent.
 pub async fn open(cluster: &Cluster, namespace: &str) -> Result<(Tunnel, MetadataMap), Failure> {
     let ca_pem = read_ca(cluster, namespace).await?;
     let mut config = cluster.config.clone();
@@ -80,10 +81,30 @@ pub async fn open(cluster: &Cluster, namespace: &str) -> Result<(Tunnel, Metadat
         }
         None => client_certificate(&config)?,
     };
-    let identity = identity(&config, certificate.is_some()).await?;
+    let has_certificate = certificate.is_some();
+    let identity = identity(&config, has_certificate).await?;
 
-    let tunnel = connect(cluster, namespace, &connector(&ca_pem, certificate)?).await?;
+    let mut tunnel = connect(cluster, namespace, &connector(&ca_pem, certificate)?).await?;
+    if has_certificate && is_certificate_rejected(&mut tunnel).await {
+        let failure = Failure::new(
+            Exit::Undetermined,
+            "the cluster's CA didn't sign your client certificate",
+        );
+        return Err(failure.caused_by(FailureCause::NotAuthenticated));
+    }
     Ok((tunnel, identity))
+}
+
+/// Waits for the agent's first message: its HTTP/2 settings, or an alert. In TLS 1.3, the client's handshake ends before
+/// the server has checked its certificate, and a request would often see only a closed connection.
+async fn is_certificate_rejected(tunnel: &mut Tunnel) -> bool {
+    let Err(error) = tunnel.fill_buf().await else {
+        return false;
+    };
+    let cause = error
+        .get_ref()
+        .and_then(|cause| cause.downcast_ref::<tokio_rustls::rustls::Error>());
+    matches!(cause, Some(tokio_rustls::rustls::Error::AlertReceived(_)))
 }
 
 /// A tunnel without credentials, which is enough to get the agent's version.
@@ -500,6 +521,31 @@ mod tests {
             handshake(b"HTTP/1.1 400 Bad Request").await,
             Err(AttemptError::Untrusted(_))
         ));
+    }
+
+    #[tokio::test]
+    async fn alert_after_the_handshake_is_a_rejection_and_data_is_left_unread() {
+        use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+        use tokio_rustls::rustls::ServerConfig;
+        use tokio_rustls::rustls::pki_types::PrivateKeyDer;
+        use tokio_rustls::rustls::server::WebPkiClientVerifier;
+
+        let agent = rcgen::generate_simple_self_signed([SERVICE.to_owned()]).unwrap();
+        let roots = gateway_tls_client::authorities(agent.cert.pem().as_bytes()).unwrap();
+        let strict = WebPkiClientVerifier::builder(Arc::new(roots)).build().unwrap();
+        for (verifier, is_rejected) in [(strict, true), (WebPkiClientVerifier::no_client_auth(), false)] {
+            let key = PrivateKeyDer::Pkcs8(agent.signing_key.serialize_der().into());
+            let builder = ServerConfig::builder().with_client_cert_verifier(verifier);
+            let server = builder.with_single_cert(vec![agent.cert.der().clone()], key).unwrap();
+            let (ours, theirs) = tokio::io::duplex(1 << 16);
+            let accepting = tokio_rustls::TlsAcceptor::from(Arc::new(server)).accept(theirs);
+            tokio::spawn(async { accepting.await?.write_u8(7).await });
+
+            let tls = connector(&agent.cert.pem(), None).unwrap();
+            let mut tunnel = encrypt(Box::new(ours), &tls).await.unwrap();
+            assert_eq!(is_certificate_rejected(&mut tunnel).await, is_rejected);
+            assert_eq!(tunnel.read_u8().await.ok(), (!is_rejected).then_some(7));
+        }
     }
 
     #[tokio::test]
