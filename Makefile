@@ -198,6 +198,10 @@ fuzz-guided: ## Fuzz our own parsers with coverage guidance, ten minutes each ([
 test-cluster: ## Run the cluster tests in a local cluster, or in the cluster in KUBECONFIG ([ONLY="NAME …"], [ONLY=--quick] or [ONLY=--long])
 	hack/test-cluster.sh $(ONLY)
 
+.PHONY: test-hardened
+test-hardened: ## Test the README's installation in a local cluster with a private registry, a firewall, random user IDs and managed CRDs
+	hack/test-cluster.sh --hardened
+
 test-ipv6: ## Test install, traffic and explain in local IPv6-only and dual-stack clusters
 	GATEWAY_CLUSTER_FAMILY=ipv6 hack/test-cluster.sh install quickstart ip_families
 	GATEWAY_CLUSTER_FAMILY=dual hack/test-cluster.sh install quickstart ip_families

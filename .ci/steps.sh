@@ -37,6 +37,7 @@ each_step() {
   "$1" full-beside released-api "released API"            make released-api
   "$1" full        limits       "largest objects"         make limits
   "$1" full        cluster-long "long cluster tests"      cluster_tests --long
+  "$1" full        cluster-hardened "hardened cluster"    cluster_tests --hardened
   "$1" full        ipv6         "IPv6"                    as_root make test-ipv6
   "$1" full-alone  chaos        "chaos"                   unoptimized_chaos
 

@@ -5,6 +5,7 @@
 #   hack/cluster.sh is-up         prints whether the cluster is running: yes or no
 #   hack/cluster.sh build         installs or compiles the binaries of the local cluster; `up` does this too
 #   hack/cluster.sh up            starts the cluster if it is not running
+#   hack/cluster.sh harden        gives the local cluster the restrictions of managed clusters
 #   hack/cluster.sh images        loads the test images: Envoy, echo servers, the rate limit service, Redis, CoreDNS
 #   hack/cluster.sh definitions   prints the path of a file with the Gateway API CRDs (experimental channel; the standard
 #                                 channels of 1.2, 1.4, 1.6 and 1.7 are in the same directory)
@@ -152,6 +153,12 @@ definitions() {
   echo "$built/gateway-api.yaml"
 }
 
+harden() {
+  [ "$(kind)" = made ] || { echo "error: only the local cluster can be hardened" >&2; exit 1; }
+  definitions >/dev/null
+  "$CLUSTER" harden "$built/gateway-api-standard-1.2.yaml"
+}
+
 has() {
   ctr -a "$state/run/containerd.sock" -n k8s.io images ls -q | grep -xF "$1" >/dev/null
 }
@@ -175,6 +182,7 @@ case ${1:-} in
   is-up) get_kubectl; if [ "$(kind)" = given ] || is_up; then echo yes; else echo no; fi ;;
   build) build ;;
   up) get_kubectl; up ;;
+  harden) get_kubectl; harden ;;
   images) images ;;
   definitions) definitions ;;
   agent) agent "$2" ;;

@@ -39,6 +39,7 @@ for group in "$@"; do
       need go golang-go
       # It goes into an image, where conda-forge's build would not find its libraries.
       need redis-server redis-server
+      hack/tools.py get docker-registry >/dev/null 2>&1 || packages+=(docker-registry)
       missing=$(tests/cluster-tools/cluster missing-packages)
       for package in $missing; do packages+=("$package"); done ;;
     platforms) need qemu-aarch64 qemu-user ;;

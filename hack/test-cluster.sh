@@ -2,9 +2,10 @@
 # The tests in a cluster, from nothing to nothing: brings it up where it isn't, builds, gives it the images, runs the
 # tests inside of it, and takes down what it brought up. Words choose tests by name.
 #
-#   hack/test-cluster.sh [--quick | --long] [--no-build] [NAME ...]
+#   hack/test-cluster.sh [--quick | --long | --hardened] [--no-build] [NAME ...]
 #   hack/test-cluster.sh --build-only
 #
+# --hardened runs other tests, in a new local cluster with the restrictions of managed clusters.
 # --build-only needs no cluster. --no-build uses what it built, and does not run Cargo.
 #
 # KEEP=1 leaves the cluster up. Where no cluster can be had, it says what is missing and fails.
@@ -14,12 +15,14 @@ cd "$(dirname "$0")/.."
 names=
 length='all()'
 mode=
+export GATEWAY_TEST_HARDENED=
 for word in "$@"; do
   case $word in
     --quick) length='not test(~::long::)' ;;
     --long) length='test(~::long::) + test(/^[0-9]+_(install|quickstart)::/)' ;;
+    --hardened) GATEWAY_TEST_HARDENED=yes ;;
     --build-only | --no-build) mode=$word ;;
-    -*) echo "error: unknown flag $word; the flags are --quick, --long, --build-only and --no-build" >&2; exit 64 ;;
+    -*) echo "error: unknown flag $word; the flags are --quick, --long, --hardened, --build-only and --no-build" >&2; exit 64 ;;
     *) names="$names $word" ;;
   esac
 done
@@ -35,6 +38,13 @@ fi
 target=$(readlink -f "${CARGO_TARGET_DIR:-target}")
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)
 export AGENT_IMAGE=${AGENT_IMAGE:-ghcr.io/gateway-agent/gateway-agent:v$version}
+if [ -n "$GATEWAY_TEST_HARDENED" ] && [ "$mode" != --build-only ]; then
+  if [ "$(hack/cluster.sh is-up)" = yes ]; then
+    echo "error: the hardened tests need a new local cluster; unset KUBECONFIG, and run hack/cluster.sh down" >&2
+    exit 1
+  fi
+  AGENT_IMAGE=$(tests/cluster-tools/cluster registry)/gateway-agent:v$version
+fi
 
 timed() {
   local started=$SECONDS
@@ -94,14 +104,14 @@ kubectl=$(hack/tools.py get kubectl)
 ln -sf "$prometheus" "$target/cluster/bin/prometheus"
 ln -sf "$kubectl" "$target/cluster/bin/kubectl"
 # Only a long test in the local cluster runs Traefik.
-if [ "$which" = "a cluster made on this machine" ] && [[ " $* " != *" --quick "* ]]; then
+if [ "$which" = "a cluster made on this machine" ] && [[ " $* " != *" --quick "* && -z $GATEWAY_TEST_HARDENED ]]; then
   traefik=$(hack/tools.py get traefik)
   ln -sf "$traefik" "$target/cluster/bin/traefik"
 fi
 was_up=$(hack/cluster.sh is-up)
 timed hack/cluster.sh up
 timed hack/cluster.sh images
-timed suite
+if [ -n "$GATEWAY_TEST_HARDENED" ]; then timed hack/cluster.sh harden; else timed suite; fi
 timed hack/cluster.sh agent "$target/cluster/gateway-agent"
 processes=${GATEWAY_CLUSTER_DIR:-$HOME/.cache/gateway-cluster}/run
 [ "$which" = "a cluster made on this machine" ] || processes=

@@ -73,6 +73,6 @@ jobs:
       # It follows the setup, because its key includes the Rust version. The jobs in a cluster build the same crates.
       - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
         with:
-          shared-key: ${{ contains(fromJSON('["cluster-long", "ipv6", "chaos"]'), matrix.job) && 'cluster' || matrix.job }}
+          shared-key: ${{ contains(fromJSON('["cluster-long", "cluster-hardened", "ipv6", "chaos"]'), matrix.job) && 'cluster' || matrix.job }}
           save-if: ${{ github.ref == 'refs/heads/main' && matrix.job != 'chaos' }}
       - run: hack/workflows/check.sh ${{ matrix.job }}

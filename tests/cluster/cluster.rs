@@ -19,7 +19,7 @@ pub(crate) const CONTROL_PLANE: &str = "envoy-gateway-system";
 pub(crate) const CLASS: &str = "eg";
 
 /// The image of the backends, which echo each request.
-const ECHO_IMAGE: &str = "registry.k8s.io/gateway-api/echo-basic:v1.5.1";
+pub(crate) const ECHO_IMAGE: &str = "registry.k8s.io/gateway-api/echo-basic:v1.5.1";
 
 /// How long something may take that needs a pod to start.
 pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(90);

@@ -15,14 +15,28 @@ from .configuration import write_configuration
 from .credentials import write_certificates, write_kubeconfigs
 from .images import load, pause_image
 from .processes import running, start, stop
-from .settings import BIN, DIR, FAMILIES, KUBECONFIG, LOG, NETNS, NODE, PKI, RUN, SCRIPT, SERVICES
+from .settings import (
+    API_SERVER,
+    API_SERVER_GROUP,
+    BIN,
+    DIR,
+    FAMILIES,
+    KUBECONFIG,
+    LOG,
+    NETNS,
+    NODE,
+    PKI,
+    RUN,
+    SCRIPT,
+    SERVICES,
+)
 
 
 def up() -> None:
     if any(running(int(pid.read_text())) for pid in RUN.glob("*.pid")):
         sys.exit("already up; `cluster down` first")
     down()  # what a cluster that was killed left behind
-    if not (BIN / "kubelet").exists():
+    if not (BIN / "kubelet").exists() or not API_SERVER.exists():
         build()
     for d in (RUN, LOG, DIR / "volumeplugins"):
         d.mkdir(parents=True, exist_ok=True)
@@ -74,7 +88,7 @@ def start_control_plane() -> None:
     start("containerd", "containerd", "-c", DIR / "containerd.toml")
     start(
         "kube-apiserver",
-        BIN / "kube-apiserver",
+        API_SERVER,
         "--etcd-servers=http://127.0.0.1:2379",
         f"--service-cluster-ip-range={SERVICES}",
         f"--advertise-address={NODE}",
@@ -91,6 +105,7 @@ def start_control_plane() -> None:
         "--enable-admission-plugins=MutatingAdmissionPolicy",
         "--runtime-config=certificates.k8s.io/v1beta1/clustertrustbundles=true,admissionregistration.k8s.io/v1beta1=true",
         "--feature-gates=ClusterTrustBundle=true,MutatingAdmissionPolicy=true",
+        group_id=API_SERVER_GROUP,
     )
     wait_for("kube-apiserver", lambda: kubectl("get", "--raw=/readyz").stdout == "ok")
     kubectl("apply", "-f", "-", stdin=json.dumps(drop_cpu_requests()), check=True)

@@ -10,11 +10,17 @@ from .commands import Argument, inside
 from .settings import DIR, LOG, RUN
 
 
-def start(name: str, *cmd: Argument) -> None:
+def start(name: str, *cmd: Argument, group_id: int | None = None) -> None:
     LOG.mkdir(parents=True, exist_ok=True)
     with open(LOG / f"{name}.log", "ab") as log:
         process = subprocess.Popen(
-            inside(*cmd), stdout=log, stderr=log, stdin=subprocess.DEVNULL, start_new_session=True, cwd=DIR
+            inside(*cmd),
+            stdout=log,
+            stderr=log,
+            stdin=subprocess.DEVNULL,
+            start_new_session=True,
+            cwd=DIR,
+            group=group_id,
         )
     (RUN / f"{name}.pid").write_text(str(process.pid))
 

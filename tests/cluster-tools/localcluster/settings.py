@@ -7,6 +7,7 @@ from pathlib import Path
 
 SCRIPT = Path(__file__).resolve().parent.parent / "cluster"
 TOOLS = SCRIPT.parent / "tools"
+GET_TOOL = SCRIPT.parents[2] / "hack/tools.py"
 
 DEFAULT_DIR = Path.home() / ".cache/gateway-cluster"
 DIR = Path(os.environ.get("GATEWAY_CLUSTER_DIR") or DEFAULT_DIR)
@@ -21,6 +22,13 @@ KUBECONFIG = DIR / "admin.kubeconfig"
 IS_DEFAULT = DIR.resolve() == DEFAULT_DIR.resolve()
 NETNS = "gwtest" if IS_DEFAULT else f"gwtest-{hashlib.sha256(bytes(DIR.resolve())).hexdigest()[:8]}"
 CGROUP = "/" if IS_DEFAULT else f"/{NETNS}"
+
+# The API server shares the node's addresses, so a firewall rule recognizes it by its group ID.
+API_SERVER_GROUP = 6443
+API_SERVER_VERSION = os.environ.get("GATEWAY_CLUSTER_API_SERVER") or "default"
+if API_SERVER_VERSION not in ("default", "newest"):
+    raise SystemExit(f"GATEWAY_CLUSTER_API_SERVER must be default or newest, not {API_SERVER_VERSION}")
+API_SERVER = BIN / ("kube-apiserver-newest" if API_SERVER_VERSION == "newest" else "kube-apiserver")
 
 
 @dataclass(frozen=True)
