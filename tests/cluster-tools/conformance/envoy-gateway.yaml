@@ -1,4 +1,3 @@
-# The agent's configuration for the conformance suite.
+# The agent's configuration for the conformance suite: the defaults.
 apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: EnvoyGateway
-runtimeFlags: {enabled: [RouteHostnamePrecedence]}

@@ -5,8 +5,10 @@
 #   PROFILES        comma list of conformance profiles           [all five]
 #   TESTS           regular expression of test names             [every test]
 #   FEATURES        claimed: those of our GatewayClass, or all   [claimed]
-#   MODE            GatewayNamespace or ControllerNamespace      [GatewayNamespace]
+#   MODE            GatewayNamespace or ControllerNamespace      [ControllerNamespace; GatewayNamespace with FEATURES=all]
+#   RUNTIME_FLAGS   comma list of runtime flags to enable        [none; RouteHostnamePrecedence with FEATURES=all]
 #   PROXY_PROFILE   Compatible, Lean or LeanStatistics           [Compatible]
+#   BINARIES        directory with the agent and the plugin      [debug builds of this tree]
 #   INSTALL         no: test what is installed already           [yes]
 #   REPORT          where the report goes; "" for none           [docs/conformance/…, or none with TESTS]
 #   LOG             where the suite's log goes                   [target/conformance.log]
@@ -14,12 +16,16 @@ set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
 PROFILES=${PROFILES:-GATEWAY-HTTP,GATEWAY-TLS,GATEWAY-GRPC,GATEWAY-TCP,GATEWAY-UDP}
-MODE=${MODE:-GatewayNamespace}
 case ${FEATURES:-claimed} in
-  all) features=(--all-features --exempt-features=Mesh) ;;
+  all)
+    features=(--all-features --exempt-features=Mesh)
+    # Two of the features need these settings.
+    MODE=${MODE:-GatewayNamespace}
+    RUNTIME_FLAGS=${RUNTIME_FLAGS-RouteHostnamePrecedence} ;;
   claimed) features=() ;;
   *) echo "FEATURES is all or claimed, not $FEATURES" >&2; exit 64 ;;
 esac
+MODE=${MODE:-ControllerNamespace}
 PROXY_PROFILE=${PROXY_PROFILE:-Compatible}
 case $PROXY_PROFILE in
   Compatible) suffix= ;;
@@ -27,7 +33,9 @@ case $PROXY_PROFILE in
   LeanStatistics) suffix=-lean-statistics ;;
   *) echo "PROXY_PROFILE is Compatible, Lean or LeanStatistics, not $PROXY_PROFILE" >&2; exit 64 ;;
 esac
+[ -z "${RUNTIME_FLAGS:-}" ] || suffix=$suffix-${RUNTIME_FLAGS//,/-}
 target=$(readlink -f "${CARGO_TARGET_DIR:-target}")
+binaries=$(readlink -f "${BINARIES:-$target/debug}")
 LOG=${LOG:-$target/conformance.log}
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)
 class=conformance
@@ -38,7 +46,7 @@ if [ -n "${TESTS:-}" ]; then REPORT=${REPORT:-}; else REPORT=${REPORT-docs/confo
 
 cluster() { hack/cluster.sh "$@"; }
 PATH=$(dirname "$(hack/tools.py get kubectl)"):$PATH
-kubectl() { cluster exec env "PATH=$target/debug:$PATH" kubectl "$@"; }
+kubectl() { cluster exec env "PATH=$binaries:$PATH" kubectl "$@"; }
 
 cluster where
 cluster up
@@ -51,10 +59,11 @@ suite=$target/cluster/conformance.test
 definitions=$(cluster definitions)
 
 if [ "${INSTALL:-yes}" = yes ]; then
-  cargo build --locked --bin gateway-agent --bin kubectl-gateway
-  cluster agent "$target/debug/gateway-agent"
+  [ -n "${BINARIES:-}" ] || cargo build --locked --bin gateway-agent --bin kubectl-gateway
+  cluster agent "$binaries/gateway-agent"
   config=$target/cluster/conformance-config.yaml
   { cat tests/cluster-tools/conformance/envoy-gateway.yaml; echo "proxyProfile: $PROXY_PROFILE"; } >"$config"
+  [ -z "${RUNTIME_FLAGS:-}" ] || echo "runtimeFlags: {enabled: [$RUNTIME_FLAGS]}" >>"$config"
   kubectl gateway install --yes --image "$AGENT_IMAGE" --namespace-mode "$MODE" --gateway-api-crds "$definitions" \
     --config "$config"
   # An image under the name of the last one is only taken up by new pods.

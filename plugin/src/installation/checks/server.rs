@@ -4,9 +4,9 @@ use super::{InstallCheck, InstallPlan};
 use crate::installation::facts::ClusterState;
 use crate::installation::version::{OLDEST_KUBERNETES, Version, version};
 
-/// The oldest and the newest minor version of Kubernetes that Envoy Gateway 1.9 and this project are tested with.
-const OLDEST_TESTED: u64 = 33;
-const NEWEST_TESTED: u64 = 36;
+/// The minor versions of Kubernetes that get no warning. docs/reference/versions.md says which of them the tests run on.
+const OLDEST_REVIEWED: u64 = 33;
+const NEWEST_REVIEWED: u64 = 38;
 
 pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let server = facts.kubernetes_version.trim_start_matches('v');
@@ -19,7 +19,7 @@ pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
             format!("Kubernetes {server} is too old"),
             "Gateway API needs 1.30 or newer",
         ),
-        Some(Version(1, minor, ..)) if (OLDEST_TESTED..=NEWEST_TESTED).contains(&minor) => {
+        Some(Version(1, minor, ..)) if (OLDEST_REVIEWED..=NEWEST_REVIEWED).contains(&minor) => {
             let mut text = format!("Kubernetes 1.{minor}");
             let is_preflight = facts.running.is_none();
             if is_preflight && facts.denied.is_empty() {
@@ -29,7 +29,7 @@ pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
         }
         Some(_) => InstallCheck::warning(
             format!("Kubernetes {server}"),
-            format!("it should work, but only 1.{OLDEST_TESTED} to 1.{NEWEST_TESTED} are tested"),
+            format!("it should work, but only 1.{OLDEST_REVIEWED} to 1.{NEWEST_REVIEWED} are tested or reviewed"),
         ),
     };
     vec![check]
