@@ -168,7 +168,7 @@ async fn idle_original_destination_cluster_is_serving_and_its_proxy_is_current()
     );
     let report = until_serving(&host).await;
     assert!(report.contains("an endpoint is chosen for each request"), "{report}");
-    for command in ["wait httproute/app", "status httproutes", &trace("/")] {
+    for command in ["wait httproute/app", "status -A", "explain service/cart", &trace("/")] {
         expect_exit(&host, Exit::Success, command).await;
     }
     until_output(&host, "proxies -A", Exit::Success, "current").await;

@@ -93,9 +93,10 @@ pub(crate) async fn expect_exit(host: &StandaloneAgent, expected: Exit, command:
     text
 }
 
-/// The exit code and the output of a command in the namespace `shop` of `host`.
+/// The exit code and the output of a command for `host`. Without `-A`, its namespace is `shop`.
 pub(crate) async fn run_command(host: &StandaloneAgent, command: &str) -> (Exit, String) {
-    let line = format!("kubectl-gateway {command} -n shop --agent {}", host.api());
+    let namespace = if command.contains(" -A") { "" } else { " -n shop" };
+    let line = format!("kubectl-gateway {command}{namespace} --agent {}", host.api());
     let args = line.split(' ').map(OsString::from).collect();
     let task = tokio::task::spawn_blocking(move || {
         let mut out = Vec::new();

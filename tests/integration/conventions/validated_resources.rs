@@ -28,6 +28,10 @@ const VALIDATING_FILES: &[(&str, &str)] = &[
         "each part of the route configuration was validated",
     ),
     (
+        "shared/xds/src/extension_hooks/route_names.rs",
+        "validated routes only get other names",
+    ),
+    (
         "shared/xds/src/filter_hash.rs",
         "a validated listener only gets another route configuration name",
     ),

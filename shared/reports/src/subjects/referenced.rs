@@ -14,6 +14,7 @@ use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::{age, count, list};
 use gateway_resources::reference_finder::Reference;
+use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::status::backend::backend_status;
 
 use super::rule::backend_traffic_layer;
@@ -23,6 +24,7 @@ use crate::facts::provenance::{self, GeneratedResources, Provenance};
 use crate::facts::usage::{Usage, Users};
 use crate::facts::{ExplainContext, evidence_scope};
 use crate::layers::{delivery, snapshot, traffic};
+use crate::traffic::rule::ServedRule;
 
 /// The layers of the object `key` of `kind`; `None` if it doesn't exist.
 pub(crate) fn layers(context: &ExplainContext<'_>, kind: ObjectKind, key: &ObjectKey) -> Option<Vec<LayerResult>> {
@@ -70,7 +72,7 @@ fn backend_layers(
     problems: Vec<Problem>,
 ) -> [LayerResult; 4] {
     let Usage {
-        users: _,
+        users,
         clusters,
         is_shared,
         endpoints,
@@ -83,6 +85,9 @@ fn backend_layers(
         };
         provenance.insert(Arc::clone(ir_key), generated);
     }
+    if provenance.is_empty() {
+        provenance = replaced_clusters(context, subject, users);
+    }
     [
         ir_layer(
             format!("requests are sent to {}", count(*endpoints, "endpoint")),
@@ -92,6 +97,29 @@ fn backend_layers(
         delivery::layer(context, subject, &provenance),
         backend_traffic_layer(context, subject, subject, &provenance, !is_shared),
     ]
+}
+
+/// The clusters of `backend` that a patch or a hook has changed to find an endpoint for each request.
+fn replaced_clusters(context: &ExplainContext<'_>, backend: &ReportedObject, users: &Users) -> Provenance {
+    let translation = &context.outcome.translation;
+    let routes = users.iter().filter_map(|(kind, key)| {
+        translation.routes.get(&RouteId {
+            kind: ExplainKind::of(*kind)?.route()?,
+            key: key.clone(),
+        })
+    });
+    let mut replaced = Provenance::new();
+    for route in routes {
+        for ir_key in translation.fleets.keys() {
+            let rules = ServedRule::in_fleet(context, route, ir_key).filter(|rule| rule.has_backend(backend));
+            for name in rules.flat_map(|rule| provenance::clusters(rule.ir)) {
+                if context.finds_endpoint_per_request(ir_key, &name) {
+                    replaced.entry(Arc::clone(ir_key)).or_default().clusters.insert(name);
+                }
+            }
+        }
+    }
+    replaced
 }
 
 /// Layers 2 to 5 of an object that configures its `users`, such as a Secret. Their fleets decide the last three.

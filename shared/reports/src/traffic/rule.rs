@@ -392,6 +392,14 @@ impl<'f> ServedRule<'f> {
         settings
     }
 
+    /// Whether `object` is one of the rule's backends.
+    pub(crate) fn has_backend(&self, object: &ReportedObject) -> bool {
+        self.settings()
+            .into_iter()
+            .filter_map(|(_, setting)| RuleBackend::from_setting(self.context, setting))
+            .any(|backend| backend.object.is_same_object(object))
+    }
+
     /// The backend that `responses` came from, if it is a single one.
     pub(super) fn backend(&self, responses: &OutcomeGroup) -> Option<RuleBackend<'f>> {
         RuleBackend::from_setting(self.context, self.responding_setting(responses)?)
