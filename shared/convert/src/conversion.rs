@@ -33,6 +33,8 @@ pub struct Conversion {
     pub(crate) known_parts: KnownParts,
     /// The subjects of the decisions that an owner can't accept.
     pub(crate) required_subjects: Vec<&'static str>,
+    /// The annotations of each Ingress, by `namespace/name`.
+    pub(crate) annotations: BTreeMap<String, BTreeMap<String, String>>,
 }
 
 /// Converts the Ingresses of `input`. Each controller gets its own Gateway, since controllers often separate networks.
@@ -43,7 +45,9 @@ pub fn convert(input: &Input, options: &Options) -> Result<Conversion, Selection
     let mut summary = Summary::default();
     let installations = installation::select(input, options, &mut summary)?;
     let mut applications = BTreeMap::new();
+    let mut annotations = BTreeMap::new();
     for ingress in installations.iter().flat_map(|installation| &installation.ingresses) {
+        annotations.insert(ingress.key.to_string(), ingress.annotations.clone());
         applications.insert(
             ingress.key.clone(),
             ObjectKey::new(&ingress.key.namespace, &ingress.application),
@@ -91,5 +95,6 @@ pub fn convert(input: &Input, options: &Options) -> Result<Conversion, Selection
         batches,
         known_parts: KnownParts::of(input),
         required_subjects,
+        annotations,
     })
 }

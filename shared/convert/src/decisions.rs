@@ -7,6 +7,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::conversion::Conversion;
+use crate::ingress::PREFIX;
 use crate::summary::{Note, Summary};
 
 /// The number of hexadecimal digits in the ID of a decision.
@@ -46,7 +47,15 @@ pub fn review(conversion: &mut Conversion, accepted: &[String]) -> Vec<Decision>
     let mut decisions = Vec::new();
     for ((_, subject, details, returns_500), notes) in groups {
         let ingresses: Vec<String> = notes.iter().filter_map(|(ingress, _)| ingress.cloned()).collect();
-        let reviewed = json!([subject, details, returns_500, ingresses]).to_string();
+        let mut values = Vec::new();
+        for annotations in ingresses.iter().filter_map(|name| conversion.annotations.get(name)) {
+            values.push(
+                annotations
+                    .get(&format!("{PREFIX}{subject}"))
+                    .or_else(|| annotations.get(&subject)),
+            );
+        }
+        let reviewed = json!([subject, details, returns_500, ingresses, values]).to_string();
         let id = hash(reviewed.as_bytes(), ID_LENGTH / 2);
         let is_accepted = accepted.contains(&id);
         if is_accepted {

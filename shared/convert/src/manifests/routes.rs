@@ -69,6 +69,17 @@ impl RouteRule {
     }
 }
 
+/// Notes the `rules` that need a listener with TLS, on a Gateway that has none.
+fn note_unreachable_rules(rules: &[Rule<'_>], summary: &mut Summary) {
+    for rule in rules.iter().filter(|rule| rule.schemes == Schemes::Https) {
+        summary.notes_for(&rule.source.ingress.key).not_converted(
+            "redirect to HTTPS",
+            "the load balancer terminates TLS, so every request is redirected and none reaches the backend; set \
+             use-forwarded-headers or use-proxy-protocol, or pass TLS through if you need client certificates",
+        );
+    }
+}
+
 pub(super) fn write(
     gateway: &Gateway,
     servers: &Servers<'_>,
@@ -87,6 +98,9 @@ pub(super) fn write(
             summary,
         };
         let mut rules = writer.rules(server);
+        if gateway.is_plain_http {
+            note_unreachable_rules(&rules, summary);
+        }
 
         if let Some((source, endpoint)) = server.passthrough()
             && gateway.has_own_listener(host)

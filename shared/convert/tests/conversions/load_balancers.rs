@@ -4,7 +4,7 @@ use gateway_convert::conversion::Conversion;
 use serde_json::{Map, Value, json};
 
 use crate::installations::{app, controller, envoy_service, undecided, with_release};
-use crate::{checked, objects_of};
+use crate::{checked, ingress, objects_of};
 
 const AWS: &str = "service.beta.kubernetes.io/aws-load-balancer-";
 
@@ -125,4 +125,15 @@ fn service_without_port_80_or_with_other_numbers_needs_a_decision() {
         let conversion = with_release(&[app()], "ingress-nginx", json!({"controller": {"service": service}}));
         assert_eq!(undecided(&conversion.summary.controller), ["Service"], "{service}");
     }
+}
+
+#[test]
+fn redirect_that_loops_behind_a_load_balancer_with_tls_needs_a_decision() {
+    let redirected = ingress("app", "a.example.com/", &[("force-ssl-redirect", "true")]);
+    let values = json!({"controller": {"service": {"targetPorts": {"https": "http"}}}});
+    let conversion = with_release(&[redirected], "ingress-nginx", values);
+    assert_eq!(
+        undecided(&conversion.summary.ingresses["app/app"].notes),
+        ["redirect to HTTPS"]
+    );
 }

@@ -84,3 +84,12 @@ fn invalid_id_or_version_is_a_usage_error() {
         assert_eq!(convert(&[&ingress("cart", &[])], &[flag]).0, Exit::Usage, "{flag}");
     }
 }
+
+#[test]
+fn decision_gets_another_id_when_its_annotation_gets_another_value() {
+    let id_for = |annotation| offered(&convert(&[&ingress("cart", &[annotation]), CONTROLLER], &[]).2);
+    assert_ne!(
+        id_for("mirror-target: https://a.example.com/"),
+        id_for("mirror-target: https://b.example.com/")
+    );
+}
