@@ -12,10 +12,11 @@ spec:
       kind: GatewayClass
       failed: &failed |
         ([status] + status.?listeners.orValue([]) + status.?ancestors.orValue([])).exists(entry,
-          // A listener may only lack the Secret of a certificate. A malformed one has the same reason, so the message decides.
-          !(entry.?conditions.orValue([]).exists(c, c.type == 'Accepted' && c.status == 'True') &&
-            entry.conditions.exists(c, c.?message.orValue('').matches('^tls.certificateRefs.[0-9]+.: there is no Secret '))) &&
           entry.?conditions.orValue([]).exists(c,
+            // A listener may only lack the Secret of a certificate. A malformed one has the same reason, so the message decides.
+            !(c.type in ['ResolvedRefs', 'Programmed'] &&
+              entry.conditions.exists(other, other.type == 'Accepted' && other.status == 'True') &&
+              entry.conditions.exists(other, other.?message.orValue('').matches('^tls.certificateRefs.[0-9]+.: there is no Secret '))) &&
             c.?observedGeneration.orValue(metadata.generation) == metadata.generation && (
               (c.status == 'True' && c.type in ['Conflicted', 'PartiallyInvalid']) ||
               (c.status == 'False' && c.type in ['Accepted', 'ResolvedRefs', 'PoliciesEnforced', 'InfrastructureApplied']) ||
@@ -60,7 +61,8 @@ spec:
             (p.controllerName != 'gateway.envoyproxy.io/gatewayclass-controller' || (
               p.parentRef.?sectionName.orValue('') == ref.?sectionName.orValue('') &&
               p.parentRef.?port.orValue(0) == ref.?port.orValue(0) &&
-              p.conditions.all(c, c.type != 'Programmed' || c.status == 'True'))) &&
+              p.conditions.all(c, c.type != 'Programmed' ||
+                (c.status == 'True' && c.?observedGeneration.orValue(metadata.generation) == metadata.generation)))) &&
             p.conditions.exists(c, c.?observedGeneration.orValue(metadata.generation) == metadata.generation) &&
             p.conditions.filter(c, c.type in ['Accepted', 'ResolvedRefs', 'PoliciesEnforced', 'BackendsAvailable']).all(c,
               c.status == 'True' && c.?observedGeneration.orValue(metadata.generation) == metadata.generation)))
