@@ -208,6 +208,7 @@ impl AdmissionTest<'_> {
         }
         Ok(match code {
             404 => AdmissionVerdict::Deferred,
+            400 if message.contains("does not support dry run") => AdmissionVerdict::Untested(message),
             // A webhook that is down, and a field that the kind lacks, give 500.
             400 | 401 | 403 | 413 | 422 | 500 => AdmissionVerdict::Refused(message),
             _ => AdmissionVerdict::Untested(message),

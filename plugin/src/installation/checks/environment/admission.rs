@@ -118,6 +118,9 @@ fn check_result(result: &DryRunResult, ignores_errors: bool) -> Option<InstallCh
     }
     // An EnvoyProxy can still change a proxy's pod.
     if is_certain && !ignores_errors && *part != DryRunPart::ManagedPod {
+        if *part == DryRunPart::OwnPod {
+            fix += "; if the rule only keeps you from creating pods, pass --ignore-dry-run-errors";
+        }
         Some(InstallCheck::failed(text, fix))
     } else {
         Some(InstallCheck::warning(text, fix))
