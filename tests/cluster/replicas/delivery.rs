@@ -280,7 +280,10 @@ async fn changes_without_an_agent_are_not_confirmed(scene: &TwoReplicas<'_>) -> 
     // The proxies reconnect at different times.
     scene.cluster.scale_agents(2).await?;
     wait::within(WAIT_TIMEOUT, "an agent", async || {
-        scene.expect(0, "wait securitypolicy/key --for=accepted", "").await
+        let printed = scene.run_plugin("wait securitypolicy/key --for=accepted", "").await?;
+        let is_from_agent = !printed.err.contains("source: the cluster");
+        ensure!(printed.code == 0 && is_from_agent, "{printed:#?}");
+        Ok(())
     })
     .await?;
     scene.expect(0, "wait securitypolicy/key", "1 of 1").await?;
