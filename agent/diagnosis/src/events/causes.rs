@@ -220,7 +220,9 @@ impl EventCause {
                 format!("The Envoy proxies of {ir_key} rejected {what} and keep their previous configuration: {text}")
             }
             Self::HeldBack { text, .. } => {
-                format!("The new configuration can't be served; still serving the previous configuration: {text}")
+                format!(
+                    "The new configuration can't be served; proxies that have a previous configuration keep it: {text}"
+                )
             }
             Self::NotEnforced { text, .. } => text.to_string(),
             Self::Rollout { ir_key, text, .. } => format!("The Envoy proxies of {ir_key}: {text}"),
