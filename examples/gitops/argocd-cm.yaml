@@ -64,8 +64,10 @@ data:
           isAccepted = condition.status == "True"
         elseif condition.type == "ResolvedRefs" and condition.status == "False" then
           local message = condition.message or ""
+          local isPartial = condition.reason == "PartiallyInvalidCertificateRef"
+          local effect = isPartial and "the listener uses its other certificates: " or ""
           for index = 0, 63 do
-            local beginning = "tls.certificateRefs[" .. index .. "]: there is no Secret "
+            local beginning = "tls.certificateRefs[" .. index .. "]: " .. effect .. "there is no Secret "
             lacksSecret = lacksSecret or (message > beginning and message < beginning .. "~")
           end
         end

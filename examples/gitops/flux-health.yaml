@@ -16,7 +16,8 @@ spec:
             // A listener may only lack the Secret of a certificate. A malformed one has the same reason, so the message decides.
             !(c.type in ['ResolvedRefs', 'Programmed'] &&
               entry.conditions.exists(other, other.type == 'Accepted' && other.status == 'True') &&
-              entry.conditions.exists(other, other.?message.orValue('').matches('^tls.certificateRefs.[0-9]+.: there is no Secret '))) &&
+              entry.conditions.exists(other, other.?message.orValue('').matches(
+              '^tls.certificateRefs.[0-9]+.: (the listener uses its other certificates: )?there is no Secret '))) &&
             c.?observedGeneration.orValue(metadata.generation) == metadata.generation && (
               (c.status == 'True' && c.type in ['Conflicted', 'PartiallyInvalid']) ||
               (c.status == 'False' && c.type in ['Accepted', 'ResolvedRefs', 'PoliciesEnforced', 'InfrastructureApplied']) ||
