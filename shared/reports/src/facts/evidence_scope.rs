@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_api::kinds::ObjectKind;
+use gateway_api::kinds::{Capability, ObjectKind};
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey, ObjectMeta};
 use gateway_api::raw_object::RawKind;
 use gateway_evidence::requests::{RequestScope, RuleId};
@@ -158,8 +158,15 @@ fn add_referenced_object(scope: &mut EvidenceScope, context: &ExplainContext<'_>
             users.push((user_kind, user_key.clone()));
         }
     }
-    for ir_key in of_objects(context, users).keys() {
-        add_fleet(scope, ir_key, ClusterSelection::Named(BTreeSet::new()));
+    // A cluster that finds an endpoint for each request has none that would name the backend.
+    let may_have_replaced_clusters = kind.has(Capability::Backend) && usage.clusters.is_empty();
+    for (ir_key, of_users) in of_objects(context, users) {
+        let clusters = if may_have_replaced_clusters {
+            of_users
+        } else {
+            ClusterSelection::Named(BTreeSet::new())
+        };
+        add_fleet(scope, &ir_key, clusters);
     }
 }
 
