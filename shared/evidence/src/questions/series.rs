@@ -92,7 +92,9 @@ impl<'i> Series<'i> {
             sampling: 1,
         }
     }
+}
 
+impl Series<'_> {
     /// The sum of the intervals that begin at or after `from`, and before `until`.
     pub fn between(&self, from: u64, until: u64) -> TrafficCounts {
         let mut sum = TrafficCounts::default();
