@@ -158,15 +158,22 @@ limits: .venv/feature-pairs ## Check that the agent stays below 1 GiB with the l
 bench-limits: .venv/feature-pairs $(if $(BINARIES),,build) ## Measure how long a neighbor's change takes beside those objects ([ROUTES=1000] [BINARIES=DIR])
 	@$(RUN_LIMITS) --agent "$(or $(BINARIES),$(TARGET)/release)/gateway-agent" --routes $(or $(ROUTES),1000) --changes 7 $(LIMITS)
 
-.PHONY: edits edits-sample bench-edits bench-slots
+.PHONY: edits edits-mistakes edits-sample bench-edits bench-slots
 edits: .venv/feature-pairs ## Check that one version handles each request and that no neighbor is drained, in 1,000 edits under traffic ([EDITS="--seed 2 --upgrade-from DIR"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
 	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/feature-pairs $(PYTHON) tests/edits/run_edits.py \
 	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(EDITS)
+	@$(if $(EDITS),,$(MAKE) --no-print-directory edits-mistakes)
 
-edits-sample: ## Run 60 of those edits, over both profiles, Envoy versions and filter layouts, and a pair that once crashed Envoy
+edits-mistakes: .venv/feature-pairs ## Check that an object that Envoy rejects affects no other Route, in 500 rounds; `make edits` without EDITS runs it too ([MISTAKES="--seed 2"] [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/feature-pairs $(PYTHON) tests/edits/run_mistakes.py \
+	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(MISTAKES)
+
+edits-sample: ## Run 60 of those edits, over both profiles, Envoy versions and filter layouts, a pair that once crashed Envoy, and 16 rounds of mistakes
 	@$(MAKE) --no-print-directory edits EDITS="--count 60 --per-round 12 --jobs 5 --rate 64 $(EDITS)"
 	@$(MAKE) --no-print-directory edits EDITS="--only 9 30 --drain 1 --rate 300"
+	@$(MAKE) --no-print-directory edits-mistakes MISTAKES="--count 16 --per-batch 4 --jobs 4 --rate 50 --limit 60 $(MISTAKES)"
 
 bench-edits: .venv/feature-pairs $(if $(BINARIES),,build) ## Measure how long three kinds of edits take to be served, and the memory ([ROUTES=5000] [BINARIES=DIR])
 	@envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/feature-pairs hack/isolate.sh $(PYTHON) tests/edits/time_edits.py \

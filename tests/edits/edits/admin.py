@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import json
+import socket
+import struct
 from pathlib import Path
 from urllib.parse import quote
 
@@ -12,13 +14,24 @@ from pairs.net.message import Message
 from pairs.net.stream import Stream
 
 
-async def _lines(folder: Path, path: str) -> list[str]:
+async def _connect(folder: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     """While an Envoy is replaced, the newer one responds."""
     sockets = list(folder.glob("state/fleets/*/*/admin.sock"))
     if not sockets:
         raise LoadError("Envoy has no admin socket")
-    newest = max(sockets, key=lambda socket: socket.stat().st_mtime)
-    with contextlib.closing(Stream(*await asyncio.open_unix_connection(newest))) as stream:
+    return await asyncio.open_unix_connection(max(sockets, key=lambda path: path.stat().st_mtime))
+
+
+async def process_id(folder: Path) -> int:
+    """The process that listens on the admin socket."""
+    _, writer = await _connect(folder)
+    with contextlib.closing(writer):
+        peer = writer.get_extra_info("socket").getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i"))
+    return int(struct.unpack("3i", peer)[0])
+
+
+async def _lines(folder: Path, path: str) -> list[str]:
+    with contextlib.closing(Stream(*await _connect(folder))) as stream:
         reply = await http1.exchange(stream, Message([(":method", "GET"), (":authority", "envoy"), (":path", path)]))
     return reply.body.decode().splitlines()
 

@@ -63,7 +63,8 @@ def _received(role: str, seen: Json) -> Facts:
     return frozenset(fields | _headers(f"{role}.", seen["headers"]))
 
 
-def _outcome(exchange: Exchange) -> Outcome:
+def outcome_of(exchange: Exchange) -> Outcome:
+    """The parts of an exchange that are compared."""
     reply, attempts = exchange.reply, tuple(_received("backend", each) for each in exchange.attempts)
     mirrors = [_received("mirror", each) for each in exchange.received if each["server"] in MIRRORS]
     facts = _headers("", joined(reply.headers + reply.trailers)) | {f"body={reply.body!r}", f"attempts={len(attempts)}"}
@@ -80,7 +81,7 @@ def _printable(fact: str) -> str:
     return (fact if fact.isprintable() else repr(fact))[:90]
 
 
-def _differences(rows: list[tuple[str, Outcome]]) -> str:
+def differences(rows: list[tuple[str, Outcome]]) -> str:
     """One line for each outcome, with its status, its servers, and the facts in which the outcomes differ."""
     forwarded = [each.facts for _, each in rows if each.attempts]
     common = frozenset.intersection(*(forwarded or [each.facts for _, each in rows]))
@@ -106,10 +107,10 @@ def _at_rest(edit: Edit, index: int, exchanges: list[Exchange], verdict: Verdict
     for step in sorted({edit.first_step(step) for step in range(STEPS)}):
         version = edit.versions[step]
         sample = [each for each in exchanges if each.sender is Sender.AT_REST and each.steps.start == step]
-        known[step] = set(map(_outcome, sample))
+        known[step] = set(map(outcome_of, sample))
         failed = any(_has_failed(each, probe, version) for each in sample)
         if len({each.facts for each in known[step]}) > version.spread[index] or failed:
-            rows = _differences([(f"({step})", each) for each in known[step]])
+            rows = differences([(f"({step})", each) for each in known[step]])
             verdict.not_judged.append(f"{_describe(probe)} fails or varies at rest{rows}")
     return known
 
@@ -119,7 +120,7 @@ def _judge_probe(edit: Edit, index: int, exchanges: list[Exchange], verdict: Ver
     verdict.visible |= len({frozenset(each.facts for each in outcomes) for outcomes in known.values()}) > 1
     wrong: dict[Outcome, list[Exchange]] = {}
     for exchange in exchanges:
-        outcome = _outcome(exchange)
+        outcome = outcome_of(exchange)
         verdict.requests[exchange.sender.value] += 1
         if not any(outcome.is_among(known[edit.first_step(step)]) for step in exchange.steps):
             verdict.requests["with a third outcome"] += 1
@@ -129,7 +130,7 @@ def _judge_probe(edit: Edit, index: int, exchanges: list[Exchange], verdict: Ver
         rows = [("got", outcome), *((f"({step})", each) for step in steps for each in known[step])]
         when = f"{first.sender.value}, {first.seconds_after_change:.1f} s after step {first.steps[-1]}"
         verdict.third_outcomes.append(
-            f"{_describe(edit.probes[index])}, {when}, and {len(more)} more{_differences(rows)}"
+            f"{_describe(edit.probes[index])}, {when}, and {len(more)} more{differences(rows)}"
         )
 
 

@@ -42,9 +42,9 @@ class Api:
         """The state of each proxy."""
         return list((await self._call("Proxies")).get("items", []))
 
-    async def status(self) -> list[Json]:
-        """One row for each object."""
-        return list((await self._call("Status"))["items"])
+    async def status(self, at_once: bool = False) -> list[Json]:
+        """One row for each object. With `at_once`, the agent does not query Envoy."""
+        return list((await self._call("Status", protobuf.integer(4, 1) if at_once else b""))["items"])
 
     async def trace(self, gateway: str, request: Json) -> Json:
         """The prediction for a request."""
@@ -111,8 +111,10 @@ class Agent:
         flags: list[str],
         runtime_flags: Mapping[str, bool] | None = None,
         metrics_address: str = "127.0.0.1:0",
+        patches: bool = False,
     ) -> None:
         configuration = _configuration(folder, profile, runtime_flags or {})
+        configuration["extensionApis"]["enableEnvoyPatchPolicy"] = patches
         (folder / "envoy-gateway.yaml").write_text(json.dumps(configuration, indent=2))
         self._folder = folder
         self._flags = [f"--config={folder}/envoy-gateway.yaml", f"--state-dir={folder}/state", *flags]

@@ -1,0 +1,53 @@
+"""Reads the mistakes of catalogue.yaml."""
+
+import enum
+import functools
+import ssl
+from dataclasses import dataclass
+from pathlib import Path
+
+import yaml
+
+from pairs.data import Json
+
+# The field `version` of an X.509 certificate, in DER.
+VERSION_3 = bytes.fromhex("a003020102")
+VERSION_4 = bytes.fromhex("a003020103")
+
+
+class Closes(enum.Enum):
+    """Which requests of its author get 500 while a mistake is quarantined."""
+
+    ROUTE = "route"
+    LISTENER = "listener"
+    NOTHING = "nothing"
+
+
+@dataclass(frozen=True)
+class Mistake:
+    """One entry of the catalogue."""
+
+    name: str
+    entry: Json
+
+    @property
+    def closes(self) -> Closes:
+        """What its quarantine does."""
+        return Closes(self.entry["closes"])
+
+
+@functools.cache
+def load() -> dict[str, Mistake]:
+    """The mistakes by name."""
+    entries = yaml.safe_load(Path(__file__).with_suffix(".yaml").read_text())
+    return {name: Mistake(name, entry) for name, entry in entries.items()}
+
+
+def unreadable_certificates(values: dict[str, str]) -> dict[str, str]:
+    """Variables with a copy of each certificate in a version that does not exist. Only BoringSSL checks that field."""
+    copies = {}
+    for name, certificate in values.items():
+        if name.endswith("_CERT"):
+            changed = ssl.PEM_cert_to_DER_cert(certificate).replace(VERSION_3, VERSION_4, 1)
+            copies[f"UNREADABLE_{name}"] = ssl.DER_cert_to_PEM_cert(changed)
+    return copies
