@@ -18,7 +18,7 @@ from mistakes.catalogue import Closes
 from mistakes.proxy import Proxy
 from mistakes.scene import TARGETS, Key, Scene, Target
 from mistakes.script import Disturbance, Moment, Round, Team
-from mistakes.verdict import Step, Timeline, Verdict, is_closed, judge
+from mistakes.verdict import Step, Timeline, Verdict, judge
 from pairs.agent import Agent, Api, LoadError
 from pairs.batch import free_ports
 from pairs.cases import Profile
@@ -31,6 +31,7 @@ BACKENDS = model.SERVERS + model.MIRRORS
 # The ports of a batch, counted from the first port of the mocks.
 WASM_PORT = len(BACKENDS + SERVICES)
 FIRST_LISTENER_PORT = WASM_PORT + 1
+PORTS = FIRST_LISTENER_PORT + scene.PORTS
 
 DRAIN_SECONDS = 2
 POLL_SECONDS = 0.05
@@ -86,23 +87,23 @@ class _Batch:
         states = [proxy["state"] for proxy in await self.api.proxies()]
         return states == ["current"] and not await admin.total(self.folder, WARMING)
 
-    async def run(self) -> Result:
-        result = Result([Verdict(each) for each in self.plan.rounds])
+    async def run(self, rounds: list[Round], result: Result) -> None:
+        """Adds a verdict for each round, and ends with the first one that the agent does not recover from."""
         (self.folder / "objects").mkdir()
-        self.write("start", self.plan.rounds[0].before, {})
-        pending = list(result.verdicts)
+        self.write("start", rounds[0].before, {})
+        verdict = Verdict(rounds[0])
         try:
             self.api = await self.agent.start(self.plan.agent)
             result.envoy = ".".join(map(str, await self.api.until_loaded()))
-            while pending:
-                await _Round(self, pending[0]).run()
-                pending.pop(0)
+            for each in rounds:
+                verdict = Verdict(each)
+                await _Round(self, verdict).run()
+                result.verdicts.append(verdict)
         except BROKEN as error:
-            for verdict in pending:
-                verdict.not_judged.append(f"the batch ended in round {pending[0].round.number}: {error!r}")
+            verdict.not_judged.append(repr(error))
+            result.verdicts.append(verdict)
         finally:
             await self.agent.stop()
-        return result
 
 
 class _Round:
@@ -136,9 +137,9 @@ class _Round:
             await steps
         finally:
             self.verdict.crashes = self.batch.proxy.crashes()
+            self._check_rejections()
             for clients in self.clients.values():
                 clients.close()
-        self._check_rejections()
         for target, clients in self.clients.items():
             judge(target, clients.exchanges, self.timeline, self.verdict)
         self.batch.servers.received.clear()
@@ -151,7 +152,7 @@ class _Round:
         await self._sample()
         await self._live_with_mistakes()
         self._write(Step(mistaken=False, edited=True))
-        if missing := await self._until_at_rest(STEP_SECONDS):
+        if missing := await self._until_at_rest():
             raise LoadError(f"after the removal of the mistake, {missing}")
         await self._sample()
 
@@ -215,18 +216,17 @@ class _Round:
         await asyncio.gather(*(each.sample(1) for each in self.clients.values()))
 
     async def _rest_with_mistakes(self) -> None:
-        patience = self.batch.plan.patience
-        missing = await self._until_at_rest(patience)
+        missing = await self._until_at_rest()
         self._record_times()
         if missing:
-            self.verdict.late.append(f"after {patience:.0f} s, {missing}")
+            self.verdict.late.append(f"after {self.batch.plan.patience:.0f} s, {missing}")
         else:
             await self._read_statuses(at_rest=True)
             await self._sample()
 
-    async def _until_at_rest(self, seconds: float) -> str:
-        """Waits until nothing is missing twice in a row. Returns what is still missing after `seconds`."""
-        deadline, was_complete = time.monotonic() + seconds, False
+    async def _until_at_rest(self) -> str:
+        """Waits until nothing is missing twice in a row. Returns what is still missing when the patience ends."""
+        deadline, was_complete = time.monotonic() + self.batch.plan.patience, False
         while True:
             missing = await self._missing()
             if was_complete and not missing:
@@ -257,7 +257,7 @@ class _Round:
 
     def _is_as_written(self, target: Target, exchange: Exchange, step: Step) -> bool:
         if step.mistaken and target in self.closed_targets:
-            if is_closed(exchange):
+            if target.shows_closed(exchange, self.script.mistakes):
                 return True
             if not target.is_always_refused:
                 return False
@@ -285,7 +285,7 @@ class _Round:
             keys |= self.culprits[author]
             if mistake.closes is not Closes.NOTHING:
                 keys.add(("HTTPRoute", author, "web"))
-            if mistake.closes is Closes.LISTENER:
+            if mistake.closes in (Closes.LISTENER, Closes.HANDSHAKES):
                 keys.add(("Gateway", "default", GATEWAY))
         return keys
 
@@ -326,22 +326,24 @@ class _Round:
                 self.verdict.not_judged.append(f"Envoy logged no NACK with {message!r} for {mistake.name}")
 
 
-async def _run(plan: Plan, folder: Path, first_port: int) -> Result:
+async def _run(plan: Plan, rounds: list[Round], folder: Path, first_port: int, result: Result) -> None:
     values = credentials.generate(folder) | services.variables()
     values |= catalogue.unreadable_certificates(values)
     servers = Servers(folder, BACKENDS)
     async with servers.running(folder, first_port):
-        return await _Batch(plan, folder, first_port, servers, values).run()
+        await _Batch(plan, folder, first_port, servers, values).run(rounds, result)
 
 
 def run(plan: Plan) -> Result:
-    """Runs the batch once."""
-    with tempfile.TemporaryDirectory(prefix="mistakes-") as name, free_ports(FIRST_LISTENER_PORT + scene.PORTS) as port:
-        folder = Path(name)
-        result = asyncio.run(_run(plan, folder, port))
-        if plan.keep:
-            kept = plan.keep / f"batch-{plan.index}"
-            kept.mkdir(parents=True, exist_ok=True)
-            for file in [*folder.glob("*.yaml"), folder / "agent.log", *folder.glob("state/fleets/*/*/envoy.log")]:
-                shutil.copy(file, kept)
+    """Runs each round once. After a round that leaves the agent broken, a new agent runs the others."""
+    result = Result()
+    while rounds := plan.rounds[len(result.verdicts) :]:
+        with tempfile.TemporaryDirectory(prefix="mistakes-") as name, free_ports(PORTS) as port:
+            folder = Path(name)
+            asyncio.run(_run(plan, rounds, folder, port, result))
+            if plan.keep:
+                kept = plan.keep / f"from-round-{rounds[0].number}"
+                kept.mkdir(parents=True, exist_ok=True)
+                for file in [*folder.glob("*.yaml"), folder / "agent.log"]:
+                    shutil.copy(file, kept)
     return result

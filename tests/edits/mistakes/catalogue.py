@@ -20,6 +20,8 @@ class Closes(enum.Enum):
 
     ROUTE = "route"
     LISTENER = "listener"
+    # The requests on its listener get 500, or their TLS handshake fails.
+    HANDSHAKES = "handshakes"
     NOTHING = "nothing"
 
 

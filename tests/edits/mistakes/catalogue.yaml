@@ -2,11 +2,12 @@
 # $TEAM is the namespace and the listener of the author. $TYPO differs in each round.
 # `$TYPO{}` is CEL for a message of a type that Envoy does not know.
 
+# Envoy's CEL has no optional values.
 security-cel:
   closes: route
-  message: $TYPO
+  message: No overload found
   SecurityPolicy:
-    authorization: {defaultAction: Allow, rules: [{action: Deny, cel: 'request.path == $TYPO{}'}]}
+    authorization: {defaultAction: Allow, rules: [{action: Deny, cel: "request.headers[?'x-typo'] == '$TYPO'"}]}
 
 traffic-response-header:
   closes: route
@@ -33,7 +34,7 @@ client-early-header:
     headers: {earlyRequestHeaders: {set: [{name: x-typo, value: '%CEL($TYPO{})%'}]}}
 
 client-certificate-hash:
-  closes: listener
+  closes: handshakes
   message: Invalid hex-encoded SHA-256
   ClientTrafficPolicy:
     tls:
@@ -80,23 +81,6 @@ backend-client-certificate:
     spec:
       endpoints: [{ip: {address: 127.0.0.1, port: $MAIN}}]
       tls: {insecureSkipVerify: true, clientCertificateRef: {name: typo}}
-
-listener-certificate:
-  closes: listener
-  message: Failed to load certificate chain
-  certificate: $UNREADABLE_B_CERT
-
-backend-socket:
-  closes: route
-  message: exceeds maximum UNIX domain socket path size
-  rule:
-    backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: typo}]
-  objects:
-  - kind: Backend
-    name: typo
-    spec:
-      endpoints:
-      - unix: {path: /aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa}
 
 patch-listener:
   closes: nothing

@@ -34,7 +34,7 @@ def _arguments() -> argparse.Namespace:
     add("--patience", type=float, default=60, metavar="SECONDS", help="fail any round that is not at rest after this")
     add("--rate", type=int, default=80, help="the requests per second of a batch")
     add("--jobs", type=int, default=3, help="the number of batches that run at once")
-    add("--keep", type=Path, metavar="DIR", help="write the manifests and the logs of each batch into DIR")
+    add("--keep", type=Path, metavar="DIR", help="write the manifests and the agent's log into DIR")
     arguments = parser.parse_args()
     if min(arguments.count, arguments.per_batch, arguments.rate, arguments.jobs) < 1:
         parser.error("--count, --per-batch, --rate and --jobs must be at least 1")

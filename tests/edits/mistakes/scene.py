@@ -4,6 +4,7 @@ import json
 from dataclasses import dataclass
 
 from edits import model, objects
+from edits.connection import CLOSED
 from edits.edit import GATEWAY, HOST, Place, Probe
 from edits.model import Auth, Backend, Policy, Reference, Route, Rule, Site
 from edits.traffic import Exchange
@@ -57,7 +58,14 @@ class Target:
         if self.team not in mistakes:
             return False
         closes = mistakes[self.team].closes
-        return closes is Closes.ROUTE or (closes is Closes.LISTENER and self.listener == self.team)
+        return closes is Closes.ROUTE or (closes is not Closes.NOTHING and self.listener == self.team)
+
+    def shows_closed(self, exchange: Exchange, mistakes: dict[str, Mistake]) -> bool:
+        """Whether the response is that of its author's quarantined mistake, and no backend got the request."""
+        if not self.is_closed_by(mistakes) or exchange.received:
+            return False
+        status = exchange.reply.get(":status")
+        return status == "500" or (status == CLOSED and mistakes[self.team].closes is Closes.HANDSHAKES)
 
     @property
     def is_always_refused(self) -> bool:
@@ -160,7 +168,7 @@ def _author(name: str, entry: Json, variables: Variables) -> list[Json]:
         *_author_policies(name, entry),
         *entry.get("objects", []),
     ]
-    pair = {"tls.crt": entry.get("certificate", variables["B_CERT"]), "tls.key": variables["B_KEY"]}
+    pair = {"tls.crt": variables["B_CERT"], "tls.key": variables["B_KEY"]}
     items = [
         complete({"kind": "Namespace", "name": name}),
         complete({"kind": "Secret", "name": name, "type": "kubernetes.io/tls", "stringData": pair}),

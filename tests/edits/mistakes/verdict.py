@@ -71,9 +71,9 @@ class Timeline:
         return kept
 
 
-def is_closed(exchange: Exchange) -> bool:
-    """Whether Envoy responded with 500, and no backend got the request."""
-    return exchange.reply.get(":status") == "500" and not exchange.received
+def _is_closing(exchange: Exchange, steps: list[Step]) -> bool:
+    """Until the quarantine, a rule whose cluster lacks a rejected secret responds with 503."""
+    return not steps[0].mistaken and exchange.reply.get(":status") == "503" and not exchange.received
 
 
 def _at_rest(target: Target, exchanges: list[Exchange], timeline: Timeline, verdict: Verdict) -> dict[bool, Outcome]:
@@ -102,7 +102,8 @@ def judge(target: Target, exchanges: list[Exchange], timeline: Timeline, verdict
     for exchange in timeline.without_outage(exchanges):
         verdict.requests += 1
         steps = [timeline.steps[step] for step in exchange.steps]
-        if closes and is_closed(exchange) and any(step.mistaken for step in steps):
+        is_closed = target.shows_closed(exchange, verdict.round.mistakes) or _is_closing(exchange, steps)
+        if closes and is_closed and any(step.mistaken for step in steps):
             continue
         outcome = outcome_of(exchange)
         if outcome not in [known[step.edited] for step in steps if not (must_close and step.mistaken)]:
