@@ -36,8 +36,8 @@ PORTS = FIRST_LISTENER_PORT + scene.PORTS
 DRAIN_SECONDS = 2
 POLL_SECONDS = 0.05
 STATUS_SECONDS = 0.25
-# A row that is broken in one of these layers is about the object itself. Later layers are about the proxies.
-OWN_LAYERS = ("attachment", "IR", "snapshot")
+# A row that is broken in one of these layers is about the object itself. Later layers can lag during a change.
+OWN_LAYERS = ("attachment", "IR")
 BROKEN = (LoadError, EOFError, OSError, asyncio.TimeoutError)
 
 

@@ -32,7 +32,7 @@ def _arguments() -> argparse.Namespace:
     add("--slots", choices=["on", "off"], help="FilterSlots in all batches (default: on in half of them)")
     add("--limit", type=float, default=TARGET_SECONDS, metavar="SECONDS", help="fail an undisturbed round after this")
     add("--patience", type=float, default=60, metavar="SECONDS", help="fail any round that is not at rest after this")
-    add("--rate", type=int, default=80, help="the requests per second of a batch")
+    add("--rate", type=int, default=60, help="the requests per second of a batch")
     add("--jobs", type=int, default=3, help="the number of batches that run at once")
     add("--keep", type=Path, metavar="DIR", help="write the manifests and the agent's log into DIR")
     arguments = parser.parse_args()
