@@ -14,9 +14,10 @@ from .api import Object, path_of
 from .changes import Changes
 from .fault_proxy import Mode
 from .http1 import Connection
-from .manifests import HTTPS_PORT, TENANT, host
+from .manifests import APPS, HTTPS_PORT, TENANT, host
 from .running import Aborted, run, until
 from .scene import Scene
+from .statuses import GATEWAY
 
 XDS_PORT = "18000"
 
@@ -235,6 +236,32 @@ async def object_poisoned(turn: Turn) -> Ended:
     await until("the poisoned objects to be deleted", deleted)
 
 
+async def policy_rejected(turn: Turn) -> Ended:
+    """Envoy rejects an edit of a route's SecurityPolicy, while another route gets its first policy."""
+    scene, statuses = turn.scene, turn.scene.statuses
+    await scene.api.apply(manifests.policy("mistaken", "locked"))
+    scene.protected.add("mistaken")
+    await scene.api.apply(manifests.route("mistaken"), manifests.route("innocent"))
+    await scene.until_status("mistaken", 401)
+    await scene.until_status("innocent", 200)
+    statuses.quarantined.clear()
+    items = [manifests.mistaken_policy("mistaken", "locked"), manifests.policy("innocent", "locked")]
+    turn.changes.wake()
+    yield [await scene.api.apply(item) for item in turn.chance.sample(items, len(items))]
+
+    await scene.until_status("mistaken", 500)
+    await scene.until_status("innocent", 401)
+    if ("SecurityPolicy", APPS, "mistaken") not in statuses.quarantined:
+        scene.record.problems.append("policy-rejected: the policy's status reports no rejection by Envoy")
+    if blamed := sorted("/".join(key) for key in statuses.quarantined if key[2] != "mistaken" and key != GATEWAY):
+        scene.record.problems.append(f"policy-rejected: innocent objects were blamed: {', '.join(blamed)}")
+    for name in ("mistaken", "innocent"):
+        await scene.api.delete(path_of(manifests.route(name)))
+        await scene.api.delete(path_of(manifests.policy(name, "locked")))
+        await scene.until_status(name, 404)
+    scene.protected.remove("mistaken")
+
+
 ALL: list[Fault] = [
     agents_killed,
     agent_lost,
@@ -251,6 +278,7 @@ ALL: list[Fault] = [
     xds_certificates_rotated,
     namespace_deleted,
     object_poisoned,
+    policy_rejected,
 ]
 
 

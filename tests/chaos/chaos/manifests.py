@@ -129,3 +129,12 @@ def poisoned(victim: str) -> list[Object]:
     for each in items:
         each["metadata"]["labels"] = {POISONED: "true"}
     return items
+
+
+def mistaken_policy(name: str, secret: str) -> Object:
+    """`policy` with a rule that only Envoy rejects: Envoy's CEL has no optional values."""
+    mistaken = policy(name, secret)
+    rule = {"action": "Deny", "cel": "request.headers[?'x-typo'] == 'yes'"}
+    mistaken["spec"]["authorization"] = {"defaultAction": "Allow", "rules": [rule]}
+    mistaken["metadata"]["labels"] = {POISONED: "true"}
+    return mistaken

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import json
 import time
 
 from .api import Api, Object, collection
@@ -21,6 +22,11 @@ def is_poisoned(item: Object) -> bool:
     return POISONED in item["metadata"].get("labels", {})
 
 
+def is_quarantined(item: Object) -> bool:
+    """A quarantine has no reason of its own, so only the message of a condition shows it."""
+    return "rejected by Envoy" in json.dumps(item.get("status", {}))
+
+
 def describes(item: Object, generation: int) -> bool:
     """Whether the status is for this generation or a later one, and reports an error only for a poisoned object."""
     status = item.get("status", {})
@@ -38,6 +44,7 @@ class Statuses:
     def __init__(self, api: Api) -> None:
         self.api = api
         self.objects: dict[Key, Object] = {}
+        self.quarantined: set[Key] = set()  # each object whose status has reported a quarantine
 
     async def follow(self, kind: str) -> None:
         path = collection(KINDS[kind], kind)
@@ -56,6 +63,8 @@ class Statuses:
     def store(self, item: Object) -> None:
         if item["metadata"]["namespace"] in (APPS, TENANT):
             self.objects[key_of(item)] = item
+            if is_quarantined(item):
+                self.quarantined.add(key_of(item))
 
     def route_counts(self) -> set[int]:
         """What `attachedRoutes` of the Gateway's listeners may add up to. A poisoned route may or may not count."""
