@@ -1,8 +1,10 @@
-//! Checks the syntax of CEL expressions, and whether Envoy 1.39 has the functions they call.
+//! Checks the syntax of CEL expressions and of their literal patterns, and whether Envoy 1.39 has the functions they call.
 
-use cel::common::ast::{CallExpr, EntryExpr, Expr, IdedEntryExpr, IdedExpr};
+use cel::common::ast::{CallExpr, EntryExpr, Expr, IdedEntryExpr, IdedExpr, LiteralValue};
 use cel::parser::PrattParser;
 use cel::parser::pratt_parser::{Lexer, TokenKind};
+
+use super::re2;
 
 /// Envoy's limit on the nesting of brackets and of operations. Code that walks a checked expression can rely on it.
 const MAX_DEPTH: u16 = 32;
@@ -121,7 +123,7 @@ fn check_nesting(expression: &str) -> Result<(), String> {
     }
 }
 
-/// Checks the functions that `tree` calls, and that it has at most `levels`.
+/// Checks the calls in `tree`, and that it has at most `levels`.
 fn walk(tree: &IdedExpr, levels: u16) -> Result<(), String> {
     let below = levels.checked_sub(1).ok_or_else(too_deep)?;
     let children: Vec<&IdedExpr> = match &tree.expr {
@@ -130,7 +132,10 @@ fn walk(tree: &IdedExpr, levels: u16) -> Result<(), String> {
         Expr::List(list) => list.elements.iter().collect(),
         Expr::Map(map) => map.entries.iter().flat_map(operands).collect(),
         Expr::Struct(message) => message.entries.iter().flat_map(operands).collect(),
-        Expr::Call(call) if is_available(call) => call.target.as_deref().into_iter().chain(&call.args).collect(),
+        Expr::Call(call) if is_available(call) => {
+            check_pattern(call)?;
+            call.target.as_deref().into_iter().chain(&call.args).collect()
+        }
         Expr::Call(call) => {
             let name = &call.func_name;
             let count = call.args.len();
@@ -145,6 +150,27 @@ fn walk(tree: &IdedExpr, levels: u16) -> Result<(), String> {
         walk(child, below)?;
     }
     Ok(())
+}
+
+/// Checks the regular expression of an available function, if it takes one and gets a literal. With an invalid one, Envoy
+/// rejects `matches`, and the `re` functions fail for every request.
+fn check_pattern(call: &CallExpr) -> Result<(), String> {
+    let name = call.func_name.trim_start_matches('.');
+    let argument = match name.trim_start_matches("re.") {
+        "matches" => call.args.last(),
+        "extract" | "capture" | "captureN" => call.args.get(1),
+        _ => None,
+    };
+    let Some(Expr::Literal(LiteralValue::String(literal))) = argument.map(|argument| &argument.expr) else {
+        return Ok(());
+    };
+    let pattern = literal.inner();
+    match re2::to_rust_syntax(pattern) {
+        Ok(_) => Ok(()),
+        Err(fault) => Err(format!(
+            "the pattern {pattern:?} of {name} is not a valid regular expression: {fault}"
+        )),
+    }
 }
 
 fn operands(entry: &IdedEntryExpr) -> Vec<&IdedExpr> {
@@ -239,6 +265,30 @@ mod tests {
             assert!(check(expression).is_err(), "{expression}");
         }
         assert!(check(&"(".repeat(10_000)).is_err());
+    }
+
+    #[test]
+    fn literal_pattern_is_checked_in_every_function_that_takes_one() {
+        for call in [
+            "request.path.matches(PATTERN)",
+            "matches(request.path, PATTERN)",
+            ".matches(request.path, (PATTERN))",
+            "re.extract(request.path, PATTERN, '*') == ''",
+            "re.capture(request.path, PATTERN) == ''",
+            "true || [size(re.captureN(request.path, PATTERN))][0] > 0",
+        ] {
+            for valid in ["''", r"r'(.*)\.php'", "request.host"] {
+                assert_eq!(check(&call.replace("PATTERN", valid)), Ok(()), "{call} with {valid}");
+            }
+            for invalid in ["'*.php'", "'(?!a)'", r"r'(a)\1'", "'a{1001}'"] {
+                let fault = check(&call.replace("PATTERN", invalid)).unwrap_err();
+                assert!(fault.contains("is not a valid regular expression"), "{call}: {fault}");
+            }
+        }
+        assert_eq!(
+            check("'*'.matches('a') || matches('*', 'a') || a.contains('*')"),
+            Ok(())
+        );
     }
 
     /// The numbers are the largest that Envoy 1.39 takes.
