@@ -170,7 +170,7 @@ fn requires_client_certificate(chain: &FilterChain) -> bool {
         && let Some(transport_socket::ConfigType::TypedConfig(config)) = &socket.config_type
         && let Ok(tls) = DownstreamTlsContext::decode(&*config.value)
     {
-        return tls.require_client_certificate.is_some_and(|required| required.value);
+        return gateway_xds::requires_client_certificate(&tls);
     }
     false
 }

@@ -14,6 +14,8 @@ use crate::message::pb::extensions::transport_sockets::quic::v3::QuicDownstreamT
 use crate::message::pb::hcm::HttpConnectionManager;
 use crate::message::pb::listener::{FilterChain, Listener};
 use crate::message::pb::tls::{CommonTlsContext, DownstreamTlsContext};
+use crate::message::values::boolean;
+use crate::tls::downstream::requires_client_certificate;
 
 static DEFAULT_SETTINGS: LazyLock<Vec<u8>> = LazyLock::new(|| request_settings(default_manager().unwrap_or_default()));
 
@@ -27,7 +29,11 @@ pub(crate) fn of_listener(listener: &Listener) -> Vec<u8> {
 /// The network filters before the connection manager, the TLS parameters, and the validation of client certificates.
 pub(crate) fn of_chain(chain: &FilterChain) -> Vec<u8> {
     let mut settings: Vec<u8> = chain.filters.iter().rev().skip(1).flat_map(encode).collect();
-    let tls = tls_context(chain).unwrap_or_default();
+    let mut tls = tls_context(chain).unwrap_or_default();
+    if requires_client_certificate(&tls) {
+        // Only QUIC needs this field where names or hashes imply it.
+        tls.require_client_certificate = Some(boolean(true));
+    }
     let common = tls.common_tls_context.unwrap_or_default();
     settings.extend(tls.require_client_certificate.iter().flat_map(encode));
     settings.extend(encode(&CommonTlsContext {

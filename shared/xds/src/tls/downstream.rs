@@ -15,7 +15,23 @@ use crate::message::pb::tls::{
     CertificateValidationContext, CommonTlsContext, DownstreamTlsContext, SubjectAltNameMatcher, common_tls_context,
 };
 use crate::message::string_match::string_matcher;
-use crate::message::values::{boolean, packed_socket};
+use crate::message::values::{boolean, inline_bytes, packed_socket};
+
+/// Envoy ignores `require_client_certificate` unless it has a CA. This one's key was discarded, and it is only used where
+/// untrusted certificates are accepted anyway.
+const PLACEHOLDER_CA: &str = "\
+-----BEGIN CERTIFICATE-----
+MIIBgjCCASmgAwIBAgIURuDs8VKJ/3spulmqBSN6PnncT6EwCgYIKoZIzj0EAwIw
+FjEUMBIGA1UEAwwLcGxhY2Vob2xkZXIwIBcNMjcwMTAxMDgxMDE1WhgPMjEyNjEy
+MDgwODEwMTVaMBYxFDASBgNVBAMMC3BsYWNlaG9sZGVyMFkwEwYHKoZIzj0CAQYI
+KoZIzj0DAQcDQgAEAeU+mDzz96e27Yp1R8Kvjems68uHjtEded9EVaUPdfm+QObK
+Xl8Ccvc1dzXh7nw4z3+LjsHf0+jqn3Tdc5QQqaNTMFEwHQYDVR0OBBYEFKryAPNL
+4yshlRnG+UEhwJ/lCUa6MB8GA1UdIwQYMBaAFKryAPNL4yshlRnG+UEhwJ/lCUa6
+MA8GA1UdEwEB/wQFMAMBAf8wCgYIKoZIzj0EAwIDRwAwRAIgDEKVjofbCsLhXUcG
+VylPKB4m88K9AbTqyexQg9HSjeUCIG9fToArtDkZ5D6YowsaU5d8ieBO9+6EML9c
+RoG3j7xO
+-----END CERTIFICATE-----
+";
 
 /// The transport socket of a TCP filter chain that offers these protocols by ALPN.
 pub(crate) fn downstream_socket(source: &TlsConfig, alpn: Vec<String>) -> TransportSocket {
@@ -25,11 +41,8 @@ pub(crate) fn downstream_socket(source: &TlsConfig, alpn: Vec<String>) -> Transp
 /// The transport socket of a QUIC filter chain.
 pub(crate) fn quic_socket(source: &TlsConfig) -> TransportSocket {
     let mut context = context(source, vec!["h3".to_owned()]);
-    let has_restrictions = !source.match_typed_subject_alt_names.is_empty()
-        || !source.verify_certificate_hash.is_empty()
-        || !source.verify_certificate_spki.is_empty();
-    // Over TCP, these restrictions imply that a certificate is required. Over QUIC, that must be set explicitly.
-    if has_restrictions && !source.accept_untrusted {
+    // Over QUIC, a requirement that only follows from other settings must be set explicitly.
+    if requires_client_certificate(&context) {
         context.require_client_certificate = Some(boolean(true));
     }
     // QUIC doesn't validate the client's certificate again when it resumes a session.
@@ -41,6 +54,27 @@ pub(crate) fn quic_socket(source: &TlsConfig) -> TransportSocket {
         enable_resumption: resumption,
     };
     packed_socket("envoy.transport_sockets.quic", &config)
+}
+
+/// Whether Envoy refuses a TCP client without a certificate. Names and hashes imply that, unless it accepts untrusted ones.
+#[doc(hidden)]
+pub fn requires_client_certificate(context: &DownstreamTlsContext) -> bool {
+    if context.require_client_certificate == Some(boolean(true)) {
+        return true;
+    }
+    let common = context.common_tls_context.as_ref();
+    let validation = match common.and_then(|common| common.validation_context_type.as_ref()) {
+        Some(ValidationContextType::ValidationContext(validation)) => Some(validation),
+        Some(ValidationContextType::CombinedValidationContext(combined)) => {
+            combined.default_validation_context.as_ref()
+        }
+        _ => None,
+    };
+    let Some(validation) = validation else { return false };
+    let has_restrictions = !validation.match_typed_subject_alt_names.is_empty()
+        || !validation.verify_certificate_hash.is_empty()
+        || !validation.verify_certificate_spki.is_empty();
+    has_restrictions && validation.trust_chain_verification() != TrustChainVerification::AcceptUntrusted
 }
 
 /// The ALPN protocols. If the IR sets none, the default is h2 and HTTP/1.1.
@@ -76,6 +110,12 @@ fn context(source: &TlsConfig, alpn_protocols: Vec<String>) -> DownstreamTlsCont
 }
 
 fn validation(source: &TlsConfig) -> ValidationContextType {
+    if source.accept_untrusted
+        && let Some(context) = validation_without_ca(source)
+    {
+        return ValidationContextType::ValidationContext(context);
+    }
+
     let trust = if source.accept_untrusted {
         TrustChainVerification::AcceptUntrusted
     } else {
@@ -101,6 +141,32 @@ fn validation(source: &TlsConfig) -> ValidationContextType {
         validation_context_sds_secret_config: Some(reference),
         ..common_tls_context::CombinedCertificateValidationContext::default()
     })
+}
+
+/// The validation of a listener that accepts untrusted certificates, unless it uses a CA of its own. It has no subject
+/// alternative names, which anyone can put into such a certificate, and which Envoy rejects without a CA.
+fn validation_without_ca(source: &TlsConfig) -> Option<CertificateValidationContext> {
+    let mut context = CertificateValidationContext {
+        verify_certificate_spki: source.verify_certificate_spki.clone(),
+        verify_certificate_hash: source.verify_certificate_hash.clone(),
+        ..CertificateValidationContext::default()
+    };
+    let has_hashes = context != CertificateValidationContext::default();
+    if source.require_client_certificate && has_hashes {
+        // `ACCEPT_UNTRUSTED` would also accept other hashes. Without it and without a CA, Envoy checks only the hashes.
+        return Some(context);
+    }
+    if source.ca_certificate.is_some() {
+        return None;
+    }
+
+    context.trust_chain_verification = TrustChainVerification::AcceptUntrusted.into();
+    if source.require_client_certificate {
+        context.trusted_ca = Some(inline_bytes(PLACEHOLDER_CA.as_bytes()));
+        // Browsers and Go's client offer only a certificate of a CA that the server names.
+        context.suppress_client_ca_list = true;
+    }
+    Some(context)
 }
 
 /// The match's name is the SAN type, or the OID of an `otherName`.

@@ -28,6 +28,12 @@ pub(super) fn obstacle(
         let cause = format!("client certificate validation over QUIC {message}");
         return Some(warning("UnsupportedHTTP3ClientValidation", cause));
     }
+    // Envoy checks the hashes of untrusted certificates only without a CA, and QUIC can't require a certificate then.
+    let has_hashes = !tls.verify_certificate_spki.is_empty() || !tls.verify_certificate_hash.is_empty();
+    if tls.require_client_certificate && tls.accept_untrusted && has_hashes {
+        let cause = "QUIC can't check certificate hashes in mode RequireAny; use mode RequireAndVerify".to_owned();
+        return Some(warning("UnsupportedHTTP3ClientValidation", cause));
+    }
     for certificate in &tls.certificates {
         let key = match quic_key_support(certificate) {
             None | Some(QuicKeySupport::Always) => continue,

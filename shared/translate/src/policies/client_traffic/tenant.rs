@@ -129,7 +129,8 @@ fn is_at_least_as_strict(config: &TlsConfig, baseline: &TlsConfig) -> bool {
         return false;
     }
     if baseline.accept_untrusted {
-        return true;
+        // Of these modes, only `RequireAny` checks hashes.
+        return !baseline.require_client_certificate || keeps_pins(config, baseline);
     }
 
     let keeps_expiry_check = baseline.allow_expired_certificate || !config.allow_expired_certificate;
