@@ -479,6 +479,26 @@
   differences:
     - '^routes \S+\.typedPerFilterConfig\.envoy\.filters\.http\.ext_authz/\S+/recompute: not wanted, got \{"@type": "\S+\.FilterConfig", "config": \{\}\}$'
     - '^listeners \S+\.httpFilters\[envoy\.filters\.http\.ext_authz/\S+/recompute\]: not wanted before envoy\.filters\.http\.(ext_authz/\S+-http-route-1|oauth2|router), got \{"disabled": true, "name": "\S+", "typedConfig": \{"@type": "\S+\.set_filter_state\.v3\.Config", "clearRouteCache": true\}\}$'
+# These only add the filters of the guard, in the cases that have `recomputeRoute` or an extension.
+- why: 'compat: a request that a filter moves to another rule'
+  cases: ^xds/
+  differences:
+    - '^listeners \S+\.httpFilters\[envoy\.filters\.http\.recomputed_route\.record(/\w+)?\]: not wanted before envoy\.filters\.http\.(ext_authz|api_key_auth|oauth2|jwt_authn|lua|ext_proc|wasm|dynamic_modules)\S*, got \{("disabled": true, )?"name": "\S+", "typedConfig": \{"@type": "\S+\.set_filter_state\.v3\.Config"\}\}$'
+    - '^listeners \S+\.httpFilters\[envoy\.filters\.http\.recomputed_route\]: not wanted before envoy\.filters\.http\.router, got \{"disabled": true, "name": "\S+", "typedConfig": \{"@type": "\S+\.RBAC", "rulesStatPrefix": "recomputed_route"\}\}$'
+    - '^routes \S+\.typedPerFilterConfig\.envoy\.filters\.http\.recomputed_route\.record(/\w+)?: not wanted, got \{"@type": "\S+\.set_filter_state\.v3\.Config", "onRequestHeaders": \[\{"factoryKey": "envoy\.string", "formatString": \{"textFormatSource": \{"inlineString": "(fingerprint:\w+ ?)+"\}\}, "objectKey": "\S+"\}\]\}$'
+    - '^routes \S+\.typedPerFilterConfig\.envoy\.filters\.http\.recomputed_route: not wanted, got \{"@type": "\S+\.RBACPerRoute", "rbac": \{"rules": \{"action": "DENY", "policies": \{("recomputed_route_skipped_\w+": \{"permissions": \[\{"any": true\}\], "principals": \[(\{"notId": \{"filterState": \{"key": "\S+", "stringMatch": \{"contains": "fingerprint:\w+"\}\}\}\}(, )?)+\]\}(, )?)+\}\}, "rulesStatPrefix": "recomputed_route"\}\}$'
+- why: 'compat: mode `RequireAny` without a CA, or with hashes'
+  needed_in: corpus
+  cases: ^xds/http-route-https-mtls-accept-untrusted$
+  differences:
+    - '^listeners \S+-requireany\.\S+\.validationContext\.suppressClientCaList: not wanted, got true$'
+    - '^listeners \S+-requireany\.\S+\.validationContext\.trustedCa: not wanted, got \{"inlineBytes": "\S+"\}$'
+- why: 'compat: mode `RequireAny` without a CA, or with hashes'
+  needed_in: corpus
+  cases: ^xds/clienttrafficpolicy-tls-on-section-0130$
+  differences:
+    - '^listeners \S+\.combinedValidationContext: missing, want \{"defaultValidationContext": \{"trustChainVerification": "ACCEPT_UNTRUSTED", "verifyCertificateHash": '
+    - '^listeners \S+\.validationContext: not wanted, got \{"verifyCertificateHash": \["a{64}"\], "verifyCertificateSpki": \["NvqY\S+"\]\}$'
 - why: 'compat: `claimToHeaders` of several JWT providers'
   cases: ^xds/(custom-filter-order|jwt-multi-route-multi-provider|securitypolicy-ext-auth-on-grpcroute-1682)$
   differences:

@@ -16,6 +16,11 @@ use crate::security::jwt::Jwt;
 use crate::tls::TlsConfig;
 use crate::traffic::rate_limit::RateLimit;
 
+/// The beginning of a hash of a protection's settings in Envoy's configuration. Those can include keys and passwords, so
+/// it is redacted like them.
+#[doc(hidden)]
+pub const FINGERPRINT_PREFIX: &str = "fingerprint:";
+
 /// A listener that isn't ready. It has no filter chain, so a listener with a wider hostname gets its connections.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct UnreadyListener {

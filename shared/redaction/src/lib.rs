@@ -12,6 +12,7 @@ pub mod placeholders;
 
 use std::sync::LazyLock;
 
+use gateway_ir::protection::FINGERPRINT_PREFIX;
 use regex::Regex;
 use serde_json::{Map, Value};
 
@@ -77,6 +78,7 @@ pub fn redact_secret_data(document: &mut Value) {
                 redact_secret_data(item);
             }
         }
+        Value::String(text) if text.starts_with(FINGERPRINT_PREFIX) => "[redacted]".clone_into(text),
         Value::String(text) => redact_text_in_place(text),
         _ => {}
     }

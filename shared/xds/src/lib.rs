@@ -30,6 +30,8 @@ pub use extension_hooks::{FAILED_CLOSED, FAILED_OPEN, HookResults, ValidationCac
 pub use filter_hash::{plain_name, with_plain_names};
 pub use http_filters::compression::compressor_library;
 pub use http_filters::http_filter_effects;
+#[doc(hidden)]
+pub use http_filters::route_guard::skipped_protections;
 pub use options::XdsBuildOptions;
 pub use problem::XdsProblem;
 pub use route::action::MISSING_CLUSTER;
@@ -44,6 +46,8 @@ pub use telemetry::access_log::DEFAULT_FIELDS as DEFAULT_LOG_FIELDS;
 pub use telemetry::log_cluster::NAME as LOG_CLUSTER;
 pub use telemetry::request_log;
 pub use telemetry::request_log::MISDIRECTED_ROUTE;
+#[doc(hidden)]
+pub use tls::downstream::requires_client_certificate;
 pub use translate::{DraftXds, TranslatedXds, translate};
 pub use wire::owners::can_be_rebuilt;
 pub use wire::reader::{MetadataAccess, MetadataReader};

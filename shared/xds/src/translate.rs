@@ -322,9 +322,11 @@ fn build_port(
     options: &XdsBuildOptions,
     listeners: &ListenersByName<'_>,
 ) -> BuiltResources {
+    let route_guard = |listener: &HttpListener| listeners.get(listener.core.name.as_str())?.state.route_guard;
     let chain_listener = |listener| ChainListener {
         listener,
         routes: routes_with_filters(listener, listeners),
+        route_guard: route_guard(listener),
     };
     let mut problems = Vec::new();
     let contributions = build_port_listeners(port, ir, options, chain_listener, &mut problems);

@@ -1,7 +1,7 @@
-//! Client certificates that a ClientTrafficPolicy calls optional, and that Envoy requires anyway.
+//! Checks of client certificates that contradict the mode of their ClientTrafficPolicy.
 
 use gateway_api::raw_object::RawObject;
-use gateway_findings::catalogue::CERTIFICATE_NOT_OPTIONAL;
+use gateway_findings::catalogue::{CERTIFICATE_CHECK_IGNORED, CERTIFICATE_NOT_OPTIONAL};
 use gateway_findings::fix::Fix;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
@@ -49,6 +49,30 @@ fn contradiction_problem(subject: &ReportedObject, optional_setting: &str, field
         .at(path)
         .fix(require_certificate)
         .fix(remove_field)
+}
+
+/// A problem for each check of `policy` that Envoy ignores, because the mode accepts untrusted certificates.
+pub(super) fn ignored_checks(subject: &ReportedObject, policy: &RawObject) -> Vec<Problem> {
+    let Some(validation) = value_at(&policy.spec, "tls.clientValidation") else {
+        return Vec::new();
+    };
+    let mode = validation.get("mode").and_then(Value::as_str).unwrap_or_default();
+    let ignored: &[&str] = match mode {
+        "Request" => &["subjectAltNames", "crl", "certificateHashes", "spkiHashes"],
+        "RequireAny" => &["subjectAltNames", "crl"],
+        _ => &[],
+    };
+
+    let mut problems = Vec::new();
+    for field in ignored {
+        if validation.get(field).is_some_and(has_entries) {
+            let cause = format!("{field} refuses no client, because mode {mode} doesn't verify certificates");
+            let problem = CERTIFICATE_CHECK_IGNORED.problem(subject.clone(), cause);
+            let path = format!("spec.tls.clientValidation.{field}");
+            problems.push(problem.at(path).fix(CERTIFICATE_CHECK_IGNORED.fix));
+        }
+    }
+    problems
 }
 
 /// Whether `value` is a list with entries, or has one.

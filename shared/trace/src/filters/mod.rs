@@ -171,6 +171,7 @@ const EVALUATORS: &[(&str, Evaluator)] = &[
     ),
     ("dynamic_forward_proxy", Evaluator::Unreported),
     ("alternate_protocols_cache", Evaluator::Unreported),
+    ("recomputed_route", Evaluator::PerRoute(recomputed_route)),
     ("router", Evaluator::Always(router)),
 ];
 
@@ -314,7 +315,9 @@ fn effects(context: &FilterContext<'_>) -> Vec<FilterEffect> {
         if config.type_url.ends_with(".header_mutation.v3.HeaderMutation") && has_route_config {
             return header_mutation(context);
         }
-        if config.type_url.ends_with(".set_filter_state.v3.Config") && context.filter.disabled {
+        if config.type_url.ends_with(".set_filter_state.v3.Config")
+            && (context.filter.disabled || owner::kind_of(&context.filter.name) == "recomputed_route")
+        {
             return Vec::new();
         }
     }
@@ -501,6 +504,22 @@ fn pre_auth_rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
         }
         Some((AuthorizationAction::Allow, _)) | None => Vec::new(),
     }
+}
+
+/// The trace follows the first route only, because the headers that select another depend on a token or a service.
+fn recomputed_route(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(security) = context.input.rule.and_then(|rule| rule.ir.security.as_deref()) else {
+        return Vec::new();
+    };
+    let of_authorizer = security.ext_auth.iter().map(|auth| auth.recompute_route);
+    let providers = security.jwt.iter().flat_map(|jwt| &jwt.providers);
+    let mut settings = of_authorizer.chain(providers.map(|provider| provider.recompute_route));
+    if !settings.any(|recomputes| recomputes == Some(true)) {
+        return Vec::new();
+    }
+    vec![FilterEffect::unsure(
+        "may select another rule (`recomputeRoute`), and returns 403 if a protection of that rule has not run",
+    )]
 }
 
 fn malformed_host(context: &FilterContext<'_>) -> Vec<FilterEffect> {

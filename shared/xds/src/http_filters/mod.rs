@@ -31,6 +31,7 @@ pub(super) mod kind;
 pub(super) mod rate_limit;
 mod request_buffer;
 mod response_override;
+pub(super) mod route_guard;
 pub(super) mod router;
 mod session_persistence;
 
@@ -134,6 +135,9 @@ pub(super) fn http_filters(source: &HcmSource<'_>) -> Result<Vec<HttpFilter>, Bu
         filters.append(&mut of_kind);
     }
     reorder(&mut filters, source.filter_order);
+    if let Some(guard) = source.listeners.first().and_then(|chained| chained.route_guard) {
+        guard.add_filters(&mut filters);
+    }
     Ok(filters)
 }
 
@@ -171,6 +175,7 @@ pub(super) fn filter_rule_violation(source: &HttpRoute) -> Option<BuildError> {
     let listeners = [ChainListener {
         listener,
         routes: vec![source],
+        route_guard: None,
     }];
     let source = HcmSource {
         listener,
@@ -322,6 +327,14 @@ mod tests {
                       compressor/transcoded grpc_json_transcoder grpc_stats \
                       credential_injector compressor alternate_protocols_cache.alt_svc alternate_protocols_cache router";
         assert_eq!(kinds.join(" "), wanted);
+    }
+
+    #[test]
+    fn route_guard_assumes_the_default_order_of_the_protections() {
+        let assumed = route_guard::assumed_order();
+        let mut actual: Vec<&str> = ORDER.iter().map(|kind| kind.name).collect();
+        actual.retain(|name| assumed.contains(name));
+        assert_eq!(actual, assumed);
     }
 
     #[test]

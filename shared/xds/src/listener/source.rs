@@ -6,6 +6,7 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::telemetry::access_log::AccessLog;
 use gateway_ir::telemetry::tracing::Tracing;
 
+use crate::http_filters::route_guard::plan::RouteGuard;
 use crate::options::XdsBuildOptions;
 
 /// All inputs for building a connection manager.
@@ -36,4 +37,6 @@ impl<'a> HcmSource<'a> {
 pub(crate) struct ChainListener<'a> {
     pub(crate) listener: &'a HttpListener,
     pub(crate) routes: Vec<&'a HttpRoute>,
+    /// The guard that its routes are configured for, which is the same for all listeners of the chain.
+    pub(crate) route_guard: Option<RouteGuard>,
 }

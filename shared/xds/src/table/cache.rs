@@ -21,6 +21,7 @@ use super::registry::ResourceRegistry;
 use super::resources::{Contribution, ResourceCollector};
 use super::slots::RouteSlot;
 use super::virtual_hosts::VirtualHosts;
+use crate::http_filters::route_guard::plan::RouteGuard;
 use crate::problem::XdsProblem;
 use crate::route::action::SharedClusters;
 use crate::route::host_guards::HostGuards;
@@ -129,6 +130,8 @@ pub(crate) struct ListenerState {
     pub(crate) location_headers: Vec<&'static str>,
     /// The compressors of its filter chain that have plain names.
     pub(crate) compressors: Vec<Compression>,
+    /// The guard of its filter chain, if a route of that can be recomputed.
+    pub(crate) route_guard: Option<RouteGuard>,
     /// Secrets of the listener itself.
     pub(crate) secrets: BuiltResources,
     /// Its routes, contiguous in memory, so that the next run finds the changed ones without visiting each slot.

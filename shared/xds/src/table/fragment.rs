@@ -18,6 +18,7 @@ use crate::cluster::destination::{EndpointType, endpoint_type, needs_own_cluster
 use crate::cluster::dns::ip_family;
 use crate::cluster::source::{ClusterSource, ClusterTraffic};
 use crate::http_filters::extensions::{dynamic_module, ext_proc, extension_backend};
+use crate::http_filters::route_guard::plan::RouteGuard;
 use crate::http_filters::security::{ext_auth, external_auth, jwt, oidc};
 use crate::http_filters::{compression, filter_rule_violation, needs_http_filters, route_filter_errors};
 use crate::message::encode::encode;
@@ -44,6 +45,8 @@ pub(crate) struct RouteContext<'a> {
     pub(crate) location_headers: &'a [&'static str],
     /// The compressors of the filter chain that have plain names.
     pub(crate) compressors: &'a [Compression],
+    /// The guard of the filter chain, if one of its routes can be recomputed.
+    pub(crate) route_guard: Option<RouteGuard>,
 }
 
 /// The translation of one route.
@@ -171,6 +174,9 @@ fn encode_route(source: &HttpRoute, context: &RouteContext<'_>, closed: bool) ->
     if !closed {
         compression::enable(&mut route, source, context.compressors);
         route.metadata = extension_backend::metadata(source);
+        if let Some(guard) = context.route_guard {
+            guard.configure_route(&mut route, source);
+        }
     }
     for &header in context.location_headers {
         route.request_headers_to_remove.push(header.to_owned());
@@ -376,6 +382,7 @@ mod tests {
             shared: &SharedClusters::new(),
             location_headers: &[],
             compressors: &[],
+            route_guard: None,
         };
         let XdsFragment {
             route,

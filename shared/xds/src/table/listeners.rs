@@ -17,6 +17,7 @@ use super::resources::ResourceCollector;
 use super::slots::{SlotChanges, common_ends, update_slots};
 use super::virtual_hosts::VirtualHosts;
 use crate::http_filters::compression::{compressions, first_of_each_type};
+use crate::http_filters::route_guard::plan::RouteGuard;
 use crate::http_filters::security::geo_ip;
 use crate::listener::sockets::{PortKey, PortListeners, serves_http3};
 use crate::message::pb::core::HeaderValueOption;
@@ -64,6 +65,7 @@ pub(crate) fn update_listeners(
         .collect();
     let compressors = compressors(ir, &previous_states);
     let location_headers = location_headers(ir, &previous_states);
+    let own_guards = own_route_guards(ir, &previous_states);
     let fleet = FleetContext {
         ir,
         options,
@@ -77,6 +79,10 @@ pub(crate) fn update_listeners(
         let mut state = unbuilt_state(listener, port, &fleet);
         state.compressors = compressors;
         state.location_headers = location_headers;
+        state.route_guard = own_guards
+            .iter()
+            .filter_map(|(owner, guard)| share_filter_chain(listener, owner).then_some(*guard))
+            .reduce(RouteGuard::with);
 
         let previous = previous_states.remove(&listener.core.name);
         updates.push(build_state(&mut state, listener, previous, &fleet, changes));
@@ -113,6 +119,7 @@ fn unbuilt_state(listener: &HttpListener, port: Option<&PortListeners<'_>>, flee
         },
         location_headers: Vec::new(),
         compressors: Vec::new(),
+        route_guard: None,
         secrets: BuiltResources::default(),
         routes: Arc::clone(&listener.routes),
         slots: Vec::new(),
@@ -196,7 +203,8 @@ impl Unchanged {
         let fragment_inputs = (header || only_secrets_differ(&previous.header, &current.header))
             && fleet.same_route_inputs
             && previous.location_headers == current.location_headers
-            && previous.compressors == current.compressors;
+            && previous.compressors == current.compressors
+            && previous.route_guard == current.route_guard;
         Self {
             header,
             fragment_inputs,
@@ -236,6 +244,7 @@ fn update_fragments(
         shared: fleet.shared_names,
         location_headers: &state.location_headers,
         compressors: &state.compressors,
+        route_guard: state.route_guard,
         dynamic_resolver_protection: fleet.options.dynamic_resolver_protection,
     };
     update_slots(&mut state.slots, previous_routes, &listener.routes, &context)
@@ -334,6 +343,19 @@ fn compressors(ir: &Xds, previous_states: &PreviousStates) -> Vec<Vec<Compressio
         by_listener.push(first_of_each_type(in_chain.map(|(_, compression)| compression)));
     }
     by_listener
+}
+
+/// The HTTP listeners with a route that can be recomputed, each with the guard that its own routes need.
+fn own_route_guards<'a>(ir: &'a Xds, previous_states: &PreviousStates) -> Vec<(&'a HttpListener, RouteGuard)> {
+    let mut guards = Vec::new();
+    for listener in &ir.http {
+        let previous = previous_states.get(&listener.core.name);
+        let without_guard = previous.filter(|state| state.route_guard.is_none());
+        if let Some(guard) = RouteGuard::of(candidate_routes(listener, without_guard), &ir.filter_order) {
+            guards.push((listener, guard));
+        }
+    }
+    guards
 }
 
 /// Whether they are the same listener, or plain HTTP listeners on one port.
