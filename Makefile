@@ -149,6 +149,12 @@ feature-pairs-all: .venv/feature-pairs ## Check that all pairs of features work 
 	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" \
 	  --proxy-profile $(or $(PROXY_PROFILE),Compatible) $(FEATURE_PAIRS)
 
+.PHONY: protections
+protections: .venv/feature-pairs ## Check that each protection refuses one client and admits another, in each of its modes ([PROTECTIONS="--only jwt"] [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/feature-pairs $(PYTHON) tests/protections/run_protections.py \
+	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" $(PROTECTIONS)
+
 .PHONY: limits bench-limits
 RUN_LIMITS = envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/feature-pairs hack/isolate.sh $(PYTHON) tests/limits/run_limits.py --envoy "$$envoy"
 limits: .venv/feature-pairs ## Check that the agent stays below 1 GiB with the largest objects ([LIMITS="--case lua"] [BINARIES=DIR])
@@ -242,7 +248,7 @@ conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…
 UNLINTED := .ci/run tests/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh \
 	image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
 SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* examples/recipes/* hack/* hack/*/* tests/cluster-tools/* tests/cluster-tools/*/*))
-LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/cluster-tools/bench-together tests/limits tests/migration tests/paging tests/edits tests/feature-pairs tests/ingress-nginx tests/golden tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
+LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/cluster-tools/bench-together tests/limits tests/migration tests/paging tests/edits tests/feature-pairs tests/protections tests/ingress-nginx tests/golden tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
 LINT_SHELL := $(wildcard tests/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
 
 .venv/linters: hack/lint-requirements.txt

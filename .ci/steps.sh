@@ -27,6 +27,7 @@ each_step() {
   "$1" traffic     test         "slowest tests"           make slowest
   "$1" traffic     test         "tests as root"           as_root make test-root
   "$1" traffic     test         "feature pairs"           make feature-pairs
+  "$1" traffic     test         "protections"             make protections
   "$1" traffic     test         "edits"                   make edits-sample
   "$1" traffic     test         "ingress-nginx"           make ingress-nginx
 

@@ -43,7 +43,8 @@ def extension_ref(name: str) -> Json:
     return {"type": "ExtensionRef", "extensionRef": {"group": ENVOY_GATEWAY, "kind": "HTTPRouteFilter", "name": name}}
 
 
-def _site_objects(site: Site) -> Iterator[Json]:
+def site_objects(site: Site) -> Iterator[Json]:
+    """The route, backend and policies of a site, with variables."""
     sample = site.sample
     kind, rule = sample.get("routeKind", "HTTPRoute"), dict(sample.get("rule", {}))
     backend = {"group": ENVOY_GATEWAY, "kind": "Backend", "name": "$ID"}
@@ -82,7 +83,7 @@ def of_case(case: Case, gateway: str, port: int, variables: Variables) -> list[J
     objects = [substitute({"kind": "Gateway", "name": gateway, "spec": spec}, {"PORT": port})]
     for site in sites:
         known = {**variables, **site_variables(gateway, port, site)}
-        objects += [substitute(short, known) for short in _site_objects(site)]
+        objects += [substitute(short, known) for short in site_objects(site)]
     return [complete(short) for short in objects]
 
 

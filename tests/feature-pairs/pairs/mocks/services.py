@@ -55,6 +55,9 @@ def _process(message: bytes) -> bytes:
     """Adds `x-processed: yes` to the headers of requests and responses, and leaves the rest unchanged."""
     phase = next(number for number, _ in fields(message) if 2 <= number <= 7)
     mutation = field(1, field(2, field(1, field(1, field(1, "x-processed"), field(3, "yes")))))
+    if phase == 2 and b"x-recompute" in message:
+        # A second part of the same message, which sets `clear_route_cache`.
+        mutation += field(1, integer(5, 1))
     return field(phase - 1, mutation if phase <= 3 else b"")
 
 

@@ -1,0 +1,1 @@
+"""Checks that each protection refuses one client, and admits another."""
