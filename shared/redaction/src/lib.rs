@@ -265,6 +265,13 @@ mod tests {
     }
 
     #[test]
+    fn fingerprint_of_a_protection_is_redacted_like_the_keys_in_it() {
+        let mut matcher = json!({"key": "record", "contains": format!("{FINGERPRINT_PREFIX}c287ed65")});
+        redact_secret_data(&mut matcher);
+        assert_eq!(matcher, json!({"key": "record", "contains": "[redacted]"}));
+    }
+
+    #[test]
     fn text_redaction_removes_only_tokens_and_private_keys() {
         assert_eq!(
             redact_text("GET https://a.example/b?c=d@e by Bearer ab.cd-e, f\n"),

@@ -9,6 +9,7 @@ import time
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
+from pairs.cases import Profile
 from protections import credentials, rounds, variants
 from protections.rounds import Round
 
@@ -36,11 +37,13 @@ def main() -> int:
         ProcessPoolExecutor(arguments.jobs, initializer=_quiet) as pool,
     ):
         variables = credentials.generate(Path(folder))
-        all_rounds = [
-            Round(arguments.agent.resolve(), envoy.resolve(), slots, Path(folder), variables)
-            for envoy in arguments.envoy
-            for slots in (True, False)
-        ]
+        all_rounds = []
+        for index, envoy in enumerate(arguments.envoy):
+            for slots in (True, False):
+                # Each Envoy and each layout runs once with each profile.
+                profile = Profile.COMPATIBLE if slots == (index == 0) else Profile.LEAN
+                agent = arguments.agent.resolve()
+                all_rounds.append(Round(agent, envoy.resolve(), slots, profile, Path(folder), variables))
         results = pool.map(functools.partial(rounds.run, selected=selected), all_rounds)
         for settings, (sent, errors) in zip(all_rounds, results, strict=True):
             print(f"{settings}: {sent} clients, {len(errors)} errors")

@@ -35,11 +35,12 @@ class Round:
     agent: Path
     envoy: Path
     slots: bool
+    profile: Profile
     certificates: Path
     variables: Variables
 
     def __str__(self) -> str:
-        return f"{self.envoy.name} {'with' if self.slots else 'without'} filter slots"
+        return f"{self.envoy.name} {'with' if self.slots else 'without'} filter slots, {self.profile.value}"
 
 
 async def _serve_crashing_wasm(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -120,7 +121,7 @@ async def _run(settings: Round, selected: list[Variant], folder: Path, first_por
 
         clients = _Clients(settings, servers, variables)
         flags = {"FilterSlots": settings.slots}
-        async with agent.running(settings.agent, settings.envoy, folder, Profile.COMPATIBLE, flags) as api:
+        async with agent.running(settings.agent, settings.envoy, folder, settings.profile, flags) as api:
             version = await api.until_loaded()
             supported = [placed for placed in all_placed if version >= placed.variant.since]
             await asyncio.gather(*map(clients.send_all, supported))
