@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use bytes::Bytes;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_xds::filter_slots::SlotPlan;
+use gateway_xds::filter_slots::{Renewals, SlotPlan, with_renewals};
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResources};
 use gateway_xds::{MetadataScope, WireCache, usual_name, with_plain_names};
 use tokio::sync::watch;
@@ -43,6 +43,8 @@ pub struct Snapshot {
     with_all_metadata: OnceLock<Arc<Self>>,
     /// The last result of [`Self::bound_routes`] for each route configuration. Proxies with one history share it.
     bound_routes: Mutex<HashMap<Arc<str>, BoundRoutes>>,
+    /// The results of [`Self::with_renewals`].
+    renewed: Mutex<BTreeMap<Renewals, Arc<Self>>>,
 }
 
 /// The metadata that names the objects behind a fleet's routes, clusters and endpoints.
@@ -103,6 +105,7 @@ impl Snapshot {
             with_route_metadata: OnceLock::new(),
             with_all_metadata: OnceLock::new(),
             bound_routes: Mutex::default(),
+            renewed: Mutex::default(),
         }
     }
 
@@ -158,6 +161,15 @@ impl Snapshot {
             applied: self.applied.clone(),
             ..self.with_tables(table, Arc::clone(&self.metadata.translated))
         })
+    }
+
+    /// This snapshot for the proxies with these `renewals` of their slots.
+    pub(crate) fn with_renewals(&self, renewals: &Renewals) -> Arc<Self> {
+        let mut renewed = self.renewed.lock().unwrap_or_else(PoisonError::into_inner);
+        let variant = renewed
+            .entry(renewals.clone())
+            .or_insert_with(|| self.variant(Arc::new(with_renewals(&self.table, renewals))));
+        Arc::clone(variant)
     }
 
     /// The body of `routes` for a proxy with this `assignment` of the slots in their `plan`.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use gateway_agent_infra::admin_client::AdminConnection;
 use gateway_agent_xds::cache::Snapshot;
-use gateway_agent_xds::protocol::slots::version::content_version;
+use gateway_agent_xds::protocol::slots::version::published_version;
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::admin::clusters::ClusterStatuses;
 use gateway_inspect::parts::ResourcePart;
@@ -16,6 +16,7 @@ use gateway_inspect::resources::ProxyResource;
 use gateway_inspect::stat_names::backends;
 use gateway_inspect::traffic::UnresponsiveProxy;
 use gateway_pipeline::PipelineOutput;
+use gateway_xds::filter_slots::{Renewals, latest_renewals, with_renewals};
 use gateway_xds::message::json::from_json;
 use gateway_xds::table::{ResourceType, ResourcesOfType};
 use gateway_xds::usual_name;
@@ -222,13 +223,12 @@ async fn fetch_section(
         content: _,
         warming: _,
     } = section;
-    let sent = snapshot.table.of(kind);
 
     // To return a name, Envoy unpacks the whole resource, which takes eight times as long.
     if kind == ResourceType::Cluster {
         let path = format!("/config_dump?resource={list}&mask=version_info,last_updated,error_state.details");
         let dump: Value = admin.json(&path).await?;
-        if let Some(loaded) = identify_by_version(&dump, section, sent) {
+        if let Some(loaded) = identify_by_version(&dump, section, snapshot.table.of(kind)) {
             return Ok(loaded);
         }
     }
@@ -238,6 +238,14 @@ async fn fetch_section(
         .json(&format!("/config_dump?resource={list}&mask={mask},error_state.details"))
         .await?;
     let mut loaded = parse_dump(&dump, section);
+    // A proxy whose filter slots were renewed has other names for its route configurations.
+    let mut renewals = Renewals::new();
+    if kind == ResourceType::Route {
+        let names = loaded.iter().map(|resource| resource.name.as_str().into()).collect();
+        renewals = latest_renewals(&snapshot.table, &names);
+    }
+    let table = with_renewals(&snapshot.table, &renewals);
+    let sent = table.of(kind);
     drop_replaced(&mut loaded, sent);
     for resource in loaded.iter_mut().filter(|resource| sent.get(&resource.name).is_some()) {
         // A proxy keeps the metadata for a while after the last reader has gone.
@@ -382,7 +390,7 @@ fn parse_entry(entry: &Value, field: &str, warming: bool) -> Vec<ProxyResource> 
         .unwrap_or_default();
     let resource_in = |state: &Value, warming: bool| ProxyResource {
         name: name.to_owned(),
-        version: content_version(string_field(state, "version_info")).to_owned(),
+        version: published_version(string_field(state, "version_info")).to_owned(),
         updated: milliseconds(string_field(state, "last_updated")),
         warming,
         error: error.to_owned(),

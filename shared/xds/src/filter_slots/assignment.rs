@@ -11,6 +11,8 @@ pub enum SlotContent {
     Unused(u64),
     /// A route may name the slot, so it takes no other filter.
     InUse(Option<u64>),
+    /// A filter that no route names, and that is never replaced. It has a version if routes may return to it.
+    Pinned(Option<u64>),
 }
 
 /// Whether a filter with keys, counts or variables may move to another slot.
@@ -24,7 +26,7 @@ pub enum StateLoss {
 
 impl SlotPlan {
     /// The slot of each filter. Filters stay where they are if their order allows it. With [`StateLoss::Accept`], there is
-    /// a result whenever at most half of each block is in use.
+    /// a result whenever at most half of each block is in use or pinned.
     pub fn assign(&self, slots: &[SlotContent], state_loss: StateLoss) -> Option<Vec<usize>> {
         let current: Vec<Option<usize>> = self.filters.iter().map(|filter| current_slot(filter, slots)).collect();
         if let Some(assignment) = self.around(&current, slots) {
@@ -61,7 +63,7 @@ impl SlotPlan {
             let is_open = |(index, content): (usize, &SlotContent)| match content {
                 SlotContent::Free => true,
                 SlotContent::Unused(_) => replaces_unused && !kept.contains(&Some(index)),
-                SlotContent::InUse(_) => false,
+                SlotContent::InUse(_) | SlotContent::Pinned(_) => false,
             };
             if let Some(assignment) = self.place(kept, slots.iter().enumerate().map(is_open).collect(), is_packed) {
                 return Some(assignment);
@@ -108,7 +110,9 @@ impl SlotPlan {
 /// The slot that has `filter`. After a move there are two, and the one in use has the state.
 fn current_slot(filter: &SlotFilter, slots: &[SlotContent]) -> Option<usize> {
     let slot_with = |content| filter.allowed.clone().find(|index| slots.get(*index) == Some(&content));
-    slot_with(SlotContent::InUse(Some(filter.version))).or_else(|| slot_with(SlotContent::Unused(filter.version)))
+    slot_with(SlotContent::InUse(Some(filter.version)))
+        .or_else(|| slot_with(SlotContent::Unused(filter.version)))
+        .or_else(|| slot_with(SlotContent::Pinned(Some(filter.version))))
 }
 
 #[cfg(test)]
@@ -129,6 +133,7 @@ mod tests {
                 name: "filter".into(),
                 version: *version,
                 config: bytes::Bytes::new(),
+                key_servers: std::collections::BTreeSet::new(),
                 position,
                 reach: FilterReach::FirstRoute,
                 has_state: version % 2 == 1,
@@ -165,6 +170,14 @@ mod tests {
         let slots = in_use(&[(5, 1), (6, 3), (2, 5)]);
         assert_eq!(plan.assign(&slots, StateLoss::Avoid), None);
         assert_eq!(plan.assign(&slots, StateLoss::Accept).unwrap()[3], 2);
+    }
+
+    #[test]
+    fn pinned_slot_takes_only_the_filter_that_it_has() {
+        let mut slots = vec![SlotContent::Pinned(None); SLOTS];
+        slots[3] = SlotContent::Pinned(Some(1));
+        assert_eq!(plan(&[(1, vec![])]).assign(&slots, StateLoss::Avoid), Some(vec![3]));
+        assert_eq!(plan(&[(3, vec![])]).assign(&slots, StateLoss::Accept), None);
     }
 
     fn any_plan() -> impl Strategy<Value = SlotPlan> {

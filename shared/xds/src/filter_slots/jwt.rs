@@ -1,12 +1,14 @@
 //! JWT authentication in slots. A changed filter downloads all its keys again, so each requirement with remote keys
 //! gets its own.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::kinds::unpack;
 use super::parts::{SplitFilter, SplitPart};
 use crate::message::encode::{encode, pack};
+use crate::message::pb::core::http_uri::HttpUpstreamType;
 use crate::message::pb::extensions::filters::http::jwt_authn::v3::jwt_provider::JwksSourceSpecifier;
 use crate::message::pb::extensions::filters::http::jwt_authn::v3::jwt_requirement::RequiresType;
 use crate::message::pb::extensions::filters::http::jwt_authn::v3::per_route_config::RequirementSpecifier;
@@ -15,12 +17,6 @@ use crate::message::pb::extensions::filters::http::jwt_authn::v3::{
 };
 use crate::message::pb::wkt::Any;
 use crate::table::slot_plan::PartKey;
-
-/// The least pause between two downloads in the background.
-///
-/// The last stream of a replaced filter destroys it on a worker thread. Envoy can crash if its main thread handles a
-/// download of that filter at the same moment, which shorter pauses make likely.
-const LEAST_PAUSE_SECONDS: i64 = 1;
 
 /// The distinct requirements by hash, each with its names.
 fn requirements(config: &JwtAuthentication) -> BTreeMap<u64, (&JwtRequirement, Vec<&String>)> {
@@ -67,9 +63,7 @@ pub(super) fn split(config: &JwtAuthentication, room: usize) -> SplitFilter {
             routes.push((PartKey { config, route: None }, route_config(&unique_name)));
         }
         for (name, provider) in providers(requirement, config) {
-            filter
-                .providers
-                .insert(name.clone(), with_least_pauses(provider.clone()));
+            filter.providers.insert(name.clone(), provider.clone());
         }
         filter.requirement_map.insert(unique_name, requirement.clone());
     }
@@ -104,16 +98,21 @@ fn providers<'c>(requirement: &JwtRequirement, config: &'c JwtAuthentication) ->
     }
 }
 
-fn with_least_pauses(mut provider: JwtProvider) -> JwtProvider {
-    if let Some(JwksSourceSpecifier::RemoteJwks(keys)) = &mut provider.jwks_source_specifier
-        && let Some(fetch) = &mut keys.async_fetch
-    {
-        for pause in keys.cache_duration.iter_mut().chain(&mut fetch.failed_refetch_duration) {
-            pause.seconds = pause.seconds.max(LEAST_PAUSE_SECONDS);
-            pause.nanos = 0;
+/// The clusters from which the filter with this `config` downloads keys in the background. Only a JWT filter has any.
+pub(super) fn key_servers(config: &Any) -> BTreeSet<String> {
+    let mut clusters = BTreeSet::new();
+    let Some(filter) = unpack::<JwtAuthentication>(config) else {
+        return clusters;
+    };
+    for provider in filter.providers.into_values() {
+        if let Some(JwksSourceSpecifier::RemoteJwks(keys)) = provider.jwks_source_specifier
+            && keys.async_fetch.is_some()
+        {
+            let cluster = keys.http_uri.and_then(|uri| uri.http_upstream_type);
+            clusters.insert(cluster.map_or_else(String::new, |HttpUpstreamType::Cluster(name)| name));
         }
     }
-    provider
+    clusters
 }
 
 #[cfg(test)]
@@ -122,7 +121,6 @@ mod tests {
     use envoy_types::pb::google::protobuf::Duration;
 
     use super::*;
-    use crate::filter_slots::kinds::unpack;
 
     /// A filter with a requirement for each of `remote` and `local` providers.
     fn filter(remote: usize, local: usize, pause: Duration) -> JwtAuthentication {
@@ -163,23 +161,19 @@ mod tests {
     }
 
     #[test]
-    fn pause_between_downloads_is_at_least_a_second() {
-        let parts = split(
-            &filter(
-                1,
-                0,
-                Duration {
-                    seconds: 0,
-                    nanos: 1_000_000,
-                },
-            ),
-            1,
-        )
-        .parts;
-        let sent: JwtAuthentication = unpack(&parts[0].config).unwrap();
-        assert_eq!(
-            sent.providers,
-            filter(1, 0, Duration { seconds: 1, nanos: 0 }).providers
-        );
+    fn pause_below_a_second_is_sent_as_written() {
+        let pause = Duration {
+            seconds: 0,
+            nanos: 1_000_000,
+        };
+        let written = filter(1, 0, pause);
+        let sent: JwtAuthentication = unpack(&split(&written, 1).parts[0].config).unwrap();
+        assert_eq!(sent.providers, written.providers);
+    }
+
+    #[test]
+    fn only_a_filter_with_remote_keys_has_key_servers() {
+        assert_eq!(key_servers(&pack(&filter(1, 2, Duration::default()))).len(), 1);
+        assert_eq!(key_servers(&pack(&filter(0, 2, Duration::default()))).len(), 0);
     }
 }

@@ -16,9 +16,11 @@ pub(crate) mod listeners;
 mod local_rate_limit;
 mod parts;
 mod plan;
+mod renewal;
 mod routes;
 
 pub use assignment::{SlotContent, StateLoss};
 pub use kinds::{SLOT_TYPE_URL, refusing_filter, slot_filter_types, slot_resource};
+pub use renewal::{Renewals, latest_renewals, renewed_name, with_renewals};
 
 pub use crate::table::slot_plan::{SlotFilter, SlotInputs, SlotPlan};

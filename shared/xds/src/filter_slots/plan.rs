@@ -125,16 +125,23 @@ pub(super) fn layout(manager: &ManagerFilters, route_config: &[u8]) -> ManagerLa
         hash.update(&(slots.len() as u64).to_le_bytes());
         hash.update(&encode(fixed));
     }
-    let hash = hash.digest();
-    let slots = 0..blocks.last().map_or(0, |(slots, _)| slots.end);
-    plan.slots = slots
-        .map(|index| format!("slot_{:012x}_{index}", hash >> 16).into())
-        .collect();
+    let hash = NameHash(hash.digest());
+    plan.slots = slot_names(hash, blocks.last().map_or(0, |(slots, _)| slots.end));
     ManagerLayout {
-        hash: NameHash(hash),
+        hash,
         blocks,
         plan: Arc::new(plan),
     }
+}
+
+/// What the names of the slots of the layout with this `hash` begin with.
+pub(super) fn slot_prefix(hash: NameHash) -> String {
+    format!("slot_{:012x}_", hash.0 >> 16)
+}
+
+pub(super) fn slot_names(hash: NameHash, count: usize) -> Vec<Arc<str>> {
+    let prefix = slot_prefix(hash);
+    (0..count).map(|index| format!("{prefix}{index}").into()).collect()
 }
 
 /// The least room between two filters that stay in the listener.
@@ -271,6 +278,7 @@ impl FilterAdder<'_> {
 
     /// Returns the index of the filter, which is added unless the plan has it.
     fn add(&mut self, config: &Any, identity: u64, has_state: bool) -> Option<usize> {
+        let key_servers = jwt::key_servers(config);
         let config = encode(config);
         let version = xxh3_64_with_seed(&config, identity);
         if let Some(index) = self.plan.filters.iter().rposition(|filter| filter.version == version) {
@@ -281,6 +289,7 @@ impl FilterAdder<'_> {
             name: self.listed.name.as_str().into(),
             version,
             config: config.into(),
+            key_servers,
             position: self.plan.listed.get(&self.listed.name)?.position,
             reach,
             has_state,

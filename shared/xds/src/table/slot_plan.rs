@@ -40,6 +40,8 @@ pub struct SlotFilter {
     pub version: u64,
     /// Its config, as an encoded `Any`.
     pub config: Bytes,
+    /// The clusters from which it downloads keys on Envoy's main thread. With any, its slot must never get another filter.
+    pub key_servers: BTreeSet<String>,
     /// Its index in Envoy Gateway's list. The parts of one filter share it, and run in any order.
     pub(crate) position: usize,
     pub(crate) reach: FilterReach,

@@ -9,6 +9,7 @@ use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, Delt
 use gateway_xds::filter_slots::{SlotContent, SlotFilter, SlotPlan, StateLoss};
 use gateway_xds::table::{Resource, ResourceType};
 
+use super::pinning::{Keys, Pin};
 use super::state::RouteSlots;
 use super::version;
 use crate::cache::Snapshot;
@@ -148,6 +149,10 @@ impl XdsStream {
             StateLoss::Accept
         };
         let Some(assignment) = plan.assign(&contents, state_loss) else {
+            let has_pinned = contents.iter().any(|content| matches!(content, SlotContent::Pinned(_)));
+            if has_pinned && state_loss == StateLoss::Accept {
+                self.slots.full.push(Arc::clone(&routes.name));
+            }
             return;
         };
 
@@ -166,13 +171,21 @@ impl XdsStream {
     fn slot_contents(&mut self, plan: &SlotPlan, used: &RouteSlots, now: Instant) -> Option<Vec<SlotContent>> {
         let secrets = self.types.get(&ResourceType::Secret);
         let awaits_secret = secrets.is_some_and(|secrets| !secrets.dirty.is_empty() || !secrets.in_flight.is_empty());
+        let table = &self.snapshot.as_ref()?.table;
         let mut contents = Vec::with_capacity(plan.slots().len());
         for (index, name) in plan.slots().iter().enumerate() {
             let slot = self.slots.slots.get_mut(name)?;
             let version = slot.filter.as_ref().map(|filter| filter.version);
             if used.names(index) {
                 slot.unused_since = None;
+                slot.keys = Keys::Current;
                 contents.push(SlotContent::InUse(version));
+            } else if slot.is_pinned() {
+                let next_change = slot.follow_retirement(table, plan, self.retention.drain_time, now);
+                contents.push(slot.retired_content());
+                if let Some(at) = next_change {
+                    self.slots.wake_at(at);
+                }
             } else if let Some(version) = version {
                 let reusable_at = *slot.unused_since.get_or_insert(now) + REUSE_PAUSE;
                 if now < reusable_at {
@@ -220,7 +233,10 @@ impl XdsStream {
                 if current.body.is_empty() {
                     *current = resource();
                 }
-                if slot.in_flight.is_none() {
+                if slot.pin == Pin::Unknown {
+                    // Only the version changes, so that it tells later streams whether the slot is pinned.
+                    self.slots.send(&[name], Some(&resource()), &Pin::of(filter));
+                } else if slot.in_flight.is_none() {
                     continue;
                 }
             } else {
@@ -228,7 +244,7 @@ impl XdsStream {
                 match gate.holds_filter(&filter.config) {
                     Some(for_cluster) => hold = Some(for_cluster.clone()),
                     // Each has a response of its own, so that a rejection is about one filter.
-                    None => self.slots.send(&[name], Some(&resource())),
+                    None => self.slots.send(&[name], Some(&resource()), &Pin::of(filter)),
                 }
             }
             hold.get_or_insert_with(|| wait_for(filter));
@@ -236,11 +252,11 @@ impl XdsStream {
         hold
     }
 
-    /// Gives the refusing filter to new slots, and to those whose filter has been unused for the drain time.
+    /// Gives the refusing filter to new slots, and to those whose filter has been unused for the drain time and isn't pinned.
     fn free_slots(&mut self, plan: &SlotPlan, used: &RouteSlots, now: Instant) {
         let mut names = Vec::new();
         for (index, name) in plan.slots().iter().enumerate() {
-            let Some(slot) = self.slots.slots.get(name) else {
+            let Some(slot) = self.slots.slots.get(name).filter(|slot| !slot.is_pinned()) else {
                 continue;
             };
             let free_at = slot
@@ -259,7 +275,7 @@ impl XdsStream {
             }
         }
         if !names.is_empty() {
-            self.slots.send(&names, None);
+            self.slots.send(&names, None, &Pin::None);
         }
     }
 }

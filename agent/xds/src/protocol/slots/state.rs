@@ -4,16 +4,15 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Instant;
 
-use bytes::Bytes;
 use envoy_types::pb::envoy::service::discovery::v3 as discovery;
-use gateway_xds::filter_slots::{SLOT_TYPE_URL, refusing_filter, slot_resource};
+use gateway_xds::filter_slots::{Renewals, SLOT_TYPE_URL, refusing_filter, slot_resource};
+use gateway_xds::message::encode::put_field;
 use gateway_xds::table::Resource;
 
+use super::pinning::{Keys, Pin};
 use super::version;
+use crate::cache::Snapshot;
 use crate::protocol::hold::Hold;
-
-/// The version of a slot that has the refusing filter.
-const FREE_VERSION: &str = "free";
 
 /// The slots of one proxy.
 #[derive(Debug, Default)]
@@ -28,11 +27,19 @@ pub(in crate::protocol) struct ProxySlots {
     pub(in crate::protocol) holds: BTreeMap<Arc<str>, Hold>,
     /// When a slot can next be reused or freed.
     pub(in crate::protocol) deadline: Option<Instant>,
+    /// The route configurations whose filters don't fit beside the pinned ones.
+    pub(super) full: Vec<Arc<str>>,
+    /// Names of route configurations that the proxy has reported or is to get. The renewals follow from them.
+    pub(super) route_names: BTreeSet<Arc<str>>,
+    pub(super) renewals: Renewals,
+    pub(super) unlogged_renewals: Vec<Arc<str>>,
+    /// What the proxy would get without its renewals.
+    pub(super) unrenewed: Option<Arc<Snapshot>>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Slot {
-    /// Its filter once everything in flight is acknowledged. One from an earlier stream has no body.
+    /// Its filter once everything in flight is acknowledged. One from an earlier stream has only its key servers as a body.
     pub(super) filter: Option<Arc<Resource>>,
     /// Whether it has neither a filter nor the refusing one.
     pub(super) needs_response: bool,
@@ -40,6 +47,42 @@ pub(super) struct Slot {
     pub(super) in_flight: Option<u64>,
     /// Since when no route has named its filter.
     pub(super) unused_since: Option<Instant>,
+    pub(super) pin: Pin,
+    /// The pin that applies if the proxy rejects what is in flight.
+    pin_before: Pin,
+    pub(super) keys: Keys,
+}
+
+impl Slot {
+    /// The slot `name`, which the proxy has from an earlier stream in this `version`.
+    fn reported(name: &Arc<str>, version: &str) -> Self {
+        let (version, pin) = version::parse_slot(version);
+        let mut body = Vec::new();
+        if let Pin::Downloads(clusters) = &pin {
+            for cluster in clusters {
+                put_field(&mut body, 1, cluster.as_bytes());
+            }
+        }
+        let filter = version.map(|version| Resource {
+            name: Arc::clone(name),
+            version,
+            body: body.into(),
+        });
+        Self {
+            filter: filter.map(Arc::new),
+            pin,
+            keys: Keys::Unchecked,
+            ..Self::default()
+        }
+    }
+
+    /// Whether the proxy may be sent `filter` for this slot. Envoy ignores a config that a slot already has.
+    fn accepts(&self, filter: Option<&Arc<Resource>>) -> bool {
+        match (&self.filter, filter) {
+            (Some(current), Some(filter)) if current.version == filter.version => true,
+            _ => !self.is_pinned(),
+        }
+    }
 }
 
 /// The slots of one route configuration.
@@ -81,17 +124,12 @@ impl ProxySlots {
         for name in &request.resource_names_subscribe {
             let reported = request.initial_resource_versions.get(name);
             let name: Arc<str> = name.as_str().into();
-            let version = reported.and_then(|version| u64::from_str_radix(version, 16).ok());
-            let slot = Slot {
-                filter: version.map(|version| {
-                    Arc::new(Resource {
-                        name: Arc::clone(&name),
-                        version,
-                        body: Bytes::new(),
-                    })
-                }),
-                needs_response: reported.is_none(),
-                ..Slot::default()
+            let slot = match reported {
+                Some(version) => Slot::reported(&name, version),
+                None => Slot {
+                    needs_response: true,
+                    ..Slot::default()
+                },
             };
             self.slots.insert(name, slot);
         }
@@ -107,34 +145,43 @@ impl ProxySlots {
             slot.in_flight = None;
             if is_rejected && slot.filter.is_some() {
                 // Envoy keeps what the slot had before.
-                slot.needs_response = true;
+                slot.pin = std::mem::take(&mut slot.pin_before);
+                slot.needs_response = !slot.is_pinned();
                 rejected = slot.filter.take();
             }
         }
         rejected
     }
 
-    /// Queues one response that puts `filter` into the slots `names`, or frees them.
-    pub(super) fn send(&mut self, names: &[&Arc<str>], filter: Option<&Arc<Resource>>) {
+    /// Queues one response that puts `filter` into the slots `names`, or frees them. It skips those that are pinned to
+    /// another filter.
+    pub(super) fn send(&mut self, names: &[&Arc<str>], filter: Option<&Arc<Resource>>, pin: &Pin) {
         self.last_nonce += 1;
         let (version, config) = match filter {
-            Some(filter) => (filter.version_info(), filter.body.clone()),
-            None => (FREE_VERSION.to_owned(), refusing_filter()),
+            Some(filter) => (version::of_slot(filter, pin), filter.body.clone()),
+            None => (version::FREE.to_owned(), refusing_filter()),
         };
         let mut resources = Vec::new();
         for name in names {
-            let slot = Slot {
+            let Some(slot) = self.slots.get_mut(*name).filter(|slot| slot.accepts(filter)) else {
+                continue;
+            };
+            *slot = Slot {
                 filter: filter.cloned(),
                 in_flight: Some(self.last_nonce),
+                pin: pin.clone(),
+                pin_before: slot.pin.clone(),
                 ..Slot::default()
             };
-            self.slots.insert(Arc::clone(name), slot);
             resources.push(discovery::Resource {
                 name: name.to_string(),
                 version: version.clone(),
                 resource: Some(slot_resource(name, &config)),
                 ..discovery::Resource::default()
             });
+        }
+        if resources.is_empty() {
+            return;
         }
         self.responses.push_back(discovery::DeltaDiscoveryResponse {
             resources,

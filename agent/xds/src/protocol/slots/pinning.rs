@@ -1,0 +1,102 @@
+//! The slots that must keep their filter for as long as the proxy subscribes to them.
+//!
+//! A JWT filter with `async_fetch` has a timer and a request on Envoy's main thread. If its slot got another filter, the
+//! last stream would destroy it on a worker, which can crash Envoy. While the slot keeps it, only the main thread destroys
+//! it, after the connections of its listener have closed.
+//!
+//! Such a filter keeps downloading when no route names it. So the proxy also keeps the clusters of its key servers.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use gateway_xds::filter_slots::{SlotContent, SlotFilter, SlotPlan};
+use gateway_xds::table::{ResourceType, XdsResources};
+
+use super::state::Slot;
+
+/// Whether a slot must keep its filter.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) enum Pin {
+    /// The slot can take another filter.
+    #[default]
+    None,
+    /// The filter downloads keys from these clusters.
+    Downloads(BTreeSet<String>),
+    /// The slot's version doesn't say, so the filter may download keys.
+    Unknown,
+}
+
+impl Pin {
+    pub(super) fn of(filter: &SlotFilter) -> Self {
+        if filter.key_servers.is_empty() {
+            Self::None
+        } else {
+            Self::Downloads(filter.key_servers.clone())
+        }
+    }
+}
+
+/// Whether routes may return to a pinned filter. Its keys never expire, so they have to be as recent as if it had served.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Keys {
+    #[default]
+    Current,
+    /// The proxy has just reported the filter.
+    Unchecked,
+    /// Its key server has been missing from the snapshot, so the proxy may have old endpoints for it.
+    Outdated,
+}
+
+impl Slot {
+    pub(super) fn is_pinned(&self) -> bool {
+        self.pin != Pin::None
+    }
+
+    /// Advances a pinned slot that no route names to `now`. Returns when it has to be advanced again.
+    pub(super) fn follow_retirement(
+        &mut self,
+        table: &XdsResources,
+        plan: &SlotPlan,
+        drain_time: Duration,
+        now: Instant,
+    ) -> Option<Instant> {
+        let version = self.filter.as_ref()?.version;
+        let drained_at = self.unused_since.get_or_insert(now).checked_add(drain_time)?;
+        let Pin::Downloads(key_servers) = &self.pin else {
+            // An unknown filter keeps all reported clusters in use, which has to end.
+            self.keys = Keys::Outdated;
+            if now < drained_at {
+                return Some(drained_at);
+            }
+            self.filter = None;
+            return None;
+        };
+
+        let clusters = table.of(ResourceType::Cluster);
+        let lacks_server = key_servers.iter().any(|name| clusters.get(name).is_none());
+        if self.keys == Keys::Unchecked {
+            // If the filter is needed again, its servers may have returned with it.
+            let is_needed = plan.filters().iter().any(|filter| filter.version == version);
+            self.keys = if lacks_server || is_needed {
+                Keys::Outdated
+            } else {
+                Keys::Current
+            };
+        }
+        if lacks_server && self.keys == Keys::Current {
+            if now < drained_at {
+                return Some(drained_at);
+            }
+            self.keys = Keys::Outdated;
+        }
+        None
+    }
+
+    /// What a pinned slot that no route names offers to an assignment.
+    pub(super) fn retired_content(&self) -> SlotContent {
+        match &self.filter {
+            Some(filter) if self.keys == Keys::Current => SlotContent::Pinned(Some(filter.version)),
+            _ => SlotContent::Pinned(None),
+        }
+    }
+}
