@@ -1,9 +1,7 @@
 //! What Envoy or the agent had rejected when a bundle was made. Only the recorded reports show it.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use gateway_api::any_object::AnyObject;
 use gateway_api::kubernetes::metadata::{AdmissionError, ObjectKey};
 use gateway_findings::catalogue::{FILE_BROKEN, REJECTED, SNAPSHOT_HELD_BACK, has_code};
 use gateway_findings::report::{LayerName, Report};
@@ -44,20 +42,9 @@ impl RecordedRejections {
     /// Marks the quarantined Routes and policies, as the agent does before it translates them.
     pub(super) fn mark(&self, resources: &mut Resources) {
         for ((kind, key), error) in &self.quarantined {
-            let Some(mut object) = resources.get(kind, key) else {
-                continue;
-            };
-            let refused = Some(Box::new(error.clone()));
-            match &mut object {
-                AnyObject::HttpRoute(route) => Arc::make_mut(route).metadata.refused = refused,
-                AnyObject::GrpcRoute(route) => Arc::make_mut(route).metadata.refused = refused,
-                AnyObject::TlsRoute(route) => Arc::make_mut(route).metadata.refused = refused,
-                AnyObject::TcpRoute(route) => Arc::make_mut(route).metadata.refused = refused,
-                AnyObject::UdpRoute(route) => Arc::make_mut(route).metadata.refused = refused,
-                AnyObject::Raw(policy) => Arc::make_mut(policy).refusals.push(error.clone()),
-                _ => continue,
+            if let Some(object) = resources.get(kind, key) {
+                resources.insert(object.with_rejection(error.clone()));
             }
-            resources.insert(object);
         }
     }
 

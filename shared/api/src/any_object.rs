@@ -58,6 +58,21 @@ macro_rules! any_object {
                 self
             }
 
+            /// The object, marked as rejected by Envoy. Translation closes what it covers, and its status says why.
+            #[must_use]
+            pub fn with_rejection(mut self, error: crate::kubernetes::metadata::AdmissionError) -> Self {
+                let refused = Some(Box::new(error.clone()));
+                match &mut self {
+                    $(Self::$kind(object) => Arc::make_mut(object).metadata.refused = refused,)+
+                    Self::Raw(policy) => {
+                        let policy = Arc::make_mut(policy);
+                        policy.metadata.refused = refused;
+                        policy.refusals.push(error);
+                    }
+                }
+                self
+            }
+
             /// The identity among objects of the kind.
             pub fn key(&self) -> ObjectKey {
                 match self {

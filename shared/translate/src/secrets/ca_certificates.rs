@@ -3,7 +3,7 @@
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::gateway_api::references::ObjectReference;
 use gateway_api::kubernetes::config_map::ConfigMap;
-use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::{ObjectKey, ObjectMeta};
 use gateway_api::kubernetes::secret::Secret;
 use gateway_ir::tls::SdsConfig;
 
@@ -171,7 +171,8 @@ fn config_map(view: &TrackedResources<'_>, key: &ObjectKey) -> Result<String, Di
             "there is no ConfigMap {key}; create it or correct the reference"
         )));
     };
-    let ConfigMap { data, .. } = object.as_ref();
+    let ConfigMap { metadata, data, .. } = object.as_ref();
+    check_not_rejected("ConfigMap", metadata)?;
     let mut bundle = KEYS.iter().find_map(|name| data.get(*name));
     if bundle.is_none() && data.len() == 1 {
         bundle = data.values().next();
@@ -187,11 +188,24 @@ fn trust_bundle(view: &TrackedResources<'_>, name: &str) -> Result<String, Diagn
         let message = format!("there is no ClusterTrustBundle {name}; create it or correct the reference");
         return Err(invalid_ref(message));
     };
+    check_not_rejected("ClusterTrustBundle", &bundle.metadata)?;
     Ok(bundle.spec.trust_bundle.clone())
+}
+
+/// Fails for a quarantined object.
+fn check_not_rejected(kind: &str, metadata: &ObjectMeta) -> Result<(), Diagnostic> {
+    match &metadata.refused {
+        Some(rejection) => Err(invalid_ref(format!(
+            "{kind} {} was {}",
+            metadata.name, rejection.message
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// The value under one of [`KEYS`], or else the Secret's only value.
 fn bundle_in_secret(key: &ObjectKey, secret: &Secret) -> Result<String, Diagnostic> {
+    check_not_rejected("Secret", &secret.metadata)?;
     let preferred = KEYS.iter().find_map(|name| secret.value(name));
     match preferred.or_else(|| only_value(secret)) {
         Some(bundle) => Ok(String::from_utf8_lossy(bundle).into_owned()),

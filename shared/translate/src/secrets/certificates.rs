@@ -85,6 +85,9 @@ pub(crate) fn serving(
     name: &str,
     now: Option<Timestamp>,
 ) -> Result<ServingCertificate, CertificateError> {
+    if let Some(rejection) = &secret.metadata.refused {
+        return Err(format!("{CERTIFICATE} was {}", rejection.message).into());
+    }
     let chain = pem_blocks::blocks(secret.value(CERTIFICATE).unwrap_or_default());
     let Some(leaf_block) = chain.first() else {
         return Err(format!("{CERTIFICATE} contains no PEM certificate").into());

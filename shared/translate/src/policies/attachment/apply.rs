@@ -43,9 +43,12 @@ pub(super) fn apply(
     let limits = context
         .gateway
         .map_or_else(|| Limits::of(None), |gateway| view.limits(gateway));
-    let translated = view
+    let mut translated = view
         .with_data_limit(limits.policy_data(), || translate_by_kind(view, &source))
         .unwrap_or_else(|partial| with_too_much_data(&partial, policy, limits));
+    if is_refused(policy) || parent_policy.is_some_and(is_refused) {
+        translated.drop_settings(&source);
+    }
 
     let closing = if translated.faults_close_targets
         && let Some(fault) = translated.faults.first()
@@ -73,6 +76,27 @@ struct TranslatedPolicy {
     /// The routes that the faults close. Non-HTTP routes are closed only by connection-level SecurityPolicy faults, or
     /// by a security or extension policy attached to the route itself.
     scope: FailClosedScope,
+}
+
+impl TranslatedPolicy {
+    /// Leaves only the 500 of a policy that Envoy rejected, or that an API server would refuse: any of its settings may be
+    /// harmful. It also closes the TCP, TLS and UDP routes that would lose a setting, and no others.
+    fn drop_settings(&mut self, source: &PolicySource<'_>) {
+        let concerns_connections = match source.policy.id.kind {
+            RawKind::SecurityPolicy => source.spec.get("authorization").is_some(),
+            RawKind::BackendTrafficPolicy => {
+                has_cluster_settings(source.policy) || source.parent_policy.is_some_and(has_cluster_settings)
+            }
+            _ => false,
+        };
+        self.scope = route_scope(concerns_connections || source.context.is_layer4);
+        self.settings = None;
+        self.faults_close_targets = true;
+    }
+}
+
+const fn is_refused(policy: &RawObject) -> bool {
+    !policy.refusals.is_empty()
 }
 
 /// The refusal of a policy whose lists refer to too much data. Its `partial` translation has a fault at that reference.

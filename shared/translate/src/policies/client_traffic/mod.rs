@@ -12,6 +12,7 @@ mod targeted_policy;
 mod tenant;
 mod tls;
 
+use gateway_api::client_traffic_policy::ClientTrafficPolicySpec;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
 use gateway_api::kubernetes::metadata::Object;
@@ -44,11 +45,16 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
                 if attached.policy.id.kind != RawKind::ClientTrafficPolicy {
                     continue;
                 }
+                let mut spec = ParsedSpec::from_policy(attached.policy);
+                if attached.policy.metadata.refused.is_some() {
+                    // Any setting may be what Envoy rejected. The fault closes the listener's routes.
+                    spec.value = ClientTrafficPolicySpec::default();
+                }
                 policies.push(TargetedPolicy {
                     parent,
                     index,
                     attached,
-                    spec: ParsedSpec::from_policy(attached.policy),
+                    spec,
                     faults: Vec::new(),
                     warnings: Vec::new(),
                     default_host_from_routes: Vec::new(),
