@@ -139,6 +139,14 @@ fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> LatestTranslation {
         },
     };
     tokio::spawn(proxy::follow(snapshots.follow(&FLEET.into()), Arc::clone(received)));
+    let cache = readers.cache.clone();
+    tokio::spawn(attribution::run(
+        latest.clone(),
+        Ledger::new(),
+        cache,
+        judge,
+        stop.clone(),
+    ));
     tokio::spawn(translation::run(
         objects,
         questions,
@@ -148,7 +156,6 @@ fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> LatestTranslation {
         readers,
         stop.clone(),
     ));
-    tokio::spawn(attribution::run(latest.clone(), Ledger::new(), judge, stop.clone()));
     let is_leader = watch::channel(true).1;
     tokio::spawn(
         StatusWriter {

@@ -4,11 +4,12 @@ use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
+use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::ports;
 use gateway_tests::wait;
 
-use crate::GatewayFixture;
+use crate::{GatewayFixture, policy};
 
 /// So many routes share the port.
 const ROUTES: usize = 200;
@@ -230,4 +231,98 @@ spec:
         let report = fixture.agent.explain(kind, namespace, name).await.to_string();
         assert!(report.contains("EGX-3104"), "{report}");
     }
+}
+
+const LUA_ENABLED: &str = "extensionApis: {enableLua: true}\n";
+/// Passes the agent's validation, which has no LuaJIT.
+const REJECTED_SCRIPT: &str = "if jit then error('typo') end function envoy_on_request(handle) end";
+
+fn simple_route(name: &str) -> String {
+    let spec = format!("  hostnames: [{name}.example.com]\n  rules: [{{backendRefs: [{{name: cart, port: 80}}]}}]");
+    http_route(name, &spec)
+}
+
+/// A policy that gives the Route `lab` the `script`, from a ConfigMap.
+fn lua_policy(script: &str) -> String {
+    let lua = "  lua: [{type: ValueRef, valueRef: {group: '', kind: ConfigMap, name: script}}]";
+    format!(
+        "{}---\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: script, namespace: shop}}\ndata: {{lua: \"{script}\"}}",
+        policy("EnvoyExtensionPolicy", "lab", lua)
+    )
+}
+
+async fn start_with_lua(documents: &[&str]) -> GatewayFixture {
+    let gateway = GATEWAY.replace("port: 8080", "port: PORT");
+    GatewayFixture::configured(LUA_ENABLED, &gateway, documents).await
+}
+
+async fn expect_lab(fixture: &GatewayFixture, status: u16) {
+    let request = get("lab.example.com/");
+    fixture
+        .wait_for_response(&request, |response| response.status == status)
+        .await;
+}
+
+/// The agent has no earlier configuration to compare with.
+#[tokio::test]
+async fn first_response_of_a_proxy_that_starts_with_a_rejected_policy_is_right() {
+    let fixture = start_with_lua(&[&simple_route("web"), &simple_route("lab"), &lua_policy(REJECTED_SCRIPT)]).await;
+    let first = wait::until("a response", async || get("web.example.com/").send(fixture.port).await).await;
+    assert_eq!(first.status, 200);
+    assert_eq!(get("lab.example.com/").send(fixture.port).await.unwrap().status, 500);
+}
+
+#[tokio::test]
+async fn old_listener_serves_until_the_routes_of_the_new_one_are_accepted() {
+    let fixture = start_with_lua(&[&simple_route("web"), &simple_route("lab")]).await;
+    expect_lab(&fixture, 200).await;
+
+    let client_settings = "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: ClientTrafficPolicy
+metadata: {name: edge, namespace: infra}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
+  headers: {earlyRequestHeaders: {set: [{name: x-edge, value: new}]}}";
+    let load = Load::start(1, fixture.port, &get("web.example.com/"));
+    fixture
+        .agent
+        .write("change.yaml", &[client_settings, &lua_policy(REJECTED_SCRIPT)]);
+    expect_lab(&fixture, 500).await;
+    let result = load.stop().await;
+    assert!(result.total() > 0);
+    assert_eq!(result.failed, [""; 0]);
+}
+
+#[tokio::test]
+async fn policy_is_blamed_although_only_its_route_is_new_and_is_released_when_its_config_map_changes() {
+    let fixture = start_with_lua(&[&simple_route("web")]).await;
+    fixture.agent.write("lua.yaml", &[&lua_policy(REJECTED_SCRIPT)]);
+    fixture.wait_for_success(&get("web.example.com/")).await;
+
+    fixture.agent.write("lab.yaml", &[&simple_route("lab")]);
+    expect_lab(&fixture, 500).await;
+    let refused = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: Invalid}]}]";
+    fixture
+        .agent
+        .expect_status("EnvoyExtensionPolicy", "shop/lab", refused)
+        .await;
+    let resources = fixture.agent.translated().outcome.resources.clone();
+    let mut routes = resources.http_routes().iter();
+    assert!(routes.all(|route| route.metadata.refused.is_none()));
+
+    let corrected = lua_policy("function envoy_on_request(handle) end");
+    fixture.agent.write("lua.yaml", &[&corrected]);
+    expect_lab(&fixture, 200).await;
+}
+
+#[tokio::test]
+async fn rejected_rule_is_closed_and_the_other_rule_of_its_route_serves() {
+    let header = "{type: RequestHeaderModifier, requestHeaderModifier: {set: [{name: x-a, value: '%CEL(Typo{})%'}]}}";
+    let backends = "backendRefs: [{name: cart, port: 80}]";
+    let rules = format!("[{{{backends}}}, {{matches: [{{path: {{value: /bad}}}}], filters: [{header}], {backends}}}]");
+    let fixture = GatewayFixture::with_route(&format!("  rules: {rules}")).await;
+    fixture
+        .wait_for_response(&get("lab.example.com/bad"), |response| response.status == 500)
+        .await;
+    assert_eq!(get("lab.example.com/").send(fixture.port).await.unwrap().status, 200);
 }

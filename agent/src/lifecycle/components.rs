@@ -593,7 +593,7 @@ impl<'s> Components<'s> {
         let objects = self.start_provider(cluster);
         translation::metrics::register(&self.metrics, objects.clone(), &self.latest);
         let externals = self.start_external_inputs(modules, peers, objects.clone())?;
-        let quarantine = self.start_quarantine();
+        let quarantine = self.start_quarantine(outputs.cache.clone());
 
         let config = Arc::clone(&self.config);
         let flags = Arc::new(self.settings.file.runtime_flags.clone().unwrap_or_default());
@@ -669,11 +669,12 @@ impl<'s> Components<'s> {
     }
 
     /// Starts finding the objects behind NACKs, and persisting them.
-    fn start_quarantine(&self) -> QuarantineInputs {
+    fn start_quarantine(&self, cache: translation::SharedCache) -> QuarantineInputs {
         let (verdict_sender, verdicts) = mpsc::channel(VERDICT_QUEUE);
         let attributing = attribution::run(
             self.latest.clone(),
             self.ledger.clone(),
+            cache,
             verdict_sender,
             self.stop.clone(),
         );

@@ -111,10 +111,11 @@ impl FakeEnvoy {
     }
 
     fn poll(&mut self) -> Option<Push> {
-        match &mut self.pacer {
+        let push = self.stream.delay_start(self.now).or_else(|| match &mut self.pacer {
             Some(pacer) => pacer.poll(&mut self.stream, self.now),
             None => self.stream.poll(self.now),
-        }
+        });
+        push.or_else(|| self.stream.poll_preload(self.now))
     }
 
     pub(crate) fn wait(&mut self, time: Duration) -> Vec<String> {
@@ -164,7 +165,9 @@ impl FakeEnvoy {
     /// Opens a new stream, and subscribes again with the versions that it has.
     pub(crate) fn reconnect(&mut self) -> Vec<String> {
         let snapshot = self.stream.published.clone();
+        let supports_preload = self.stream.supports_preload;
         self.stream = XdsStream::new(self.stream.options);
+        self.stream.supports_preload = supports_preload;
         self.unanswered.clear();
         self.last_nonce.clear();
         if let Some(snapshot) = snapshot {
@@ -234,6 +237,7 @@ impl FakeEnvoy {
             }
             self.versions.insert(kind, push.version_info.clone());
         }
+        self.stream.on_preload_reply(&push.nonce);
         self.request(kind, &[], &[], Some(push.nonce), error)
     }
 

@@ -7,9 +7,10 @@ use std::time::SystemTime;
 
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_xds::table::ResourceType;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc};
 
 use super::node::NodeIdentity;
+use super::trial::queue::TrialRequest;
 
 /// The delivery state of one connected proxy.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -176,6 +177,8 @@ pub struct Ledger {
 struct Streams {
     next: u64,
     open: BTreeMap<u64, NodeDelivery>,
+    /// Where the open streams take trials. A search sends one at a time.
+    trials: BTreeMap<u64, mpsc::UnboundedSender<TrialRequest>>,
 }
 
 /// A handle to one stream's ledger entry. Dropping it removes the entry.
@@ -255,6 +258,20 @@ impl Ledger {
         self.nacked.notified().await;
     }
 
+    /// Passes `request` to the newest stream for its type of the proxy `node`. Without one, it gets no reply.
+    pub(crate) fn send_trial(&self, ir_key: &str, node: &str, request: TrialRequest) {
+        self.with(|streams| {
+            let newest = streams.open.iter().rfind(|(_, delivery)| {
+                let is_proxy = *delivery.node.ir_key == *ir_key && *delivery.node.id == *node;
+                is_proxy && delivery.types.contains_key(&request.kind)
+            });
+            if let Some(sender) = newest.and_then(|(stream, _)| streams.trials.get(stream)) {
+                // A stream that is ending drops the request.
+                drop(sender.send(request));
+            }
+        });
+    }
+
     /// How many streams have an unresolved NACK.
     pub fn rejecting(&self) -> usize {
         self.with(|streams| streams.open.values().filter(|stream| stream.has_rejection()).count())
@@ -302,6 +319,13 @@ impl StreamEntry {
         self.ledger.nacked.notify_one();
     }
 
+    /// The trials for this stream.
+    pub(crate) fn receive_trials(&self) -> mpsc::UnboundedReceiver<TrialRequest> {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        self.ledger.with(|streams| streams.trials.insert(self.stream, sender));
+        receiver
+    }
+
     /// The stream works towards the snapshot of this version.
     pub fn snapshot(&self, version: &str) {
         self.with(|delivery| delivery.snapshot = Some(version.to_owned()));
@@ -318,7 +342,10 @@ impl StreamEntry {
 
 impl Drop for StreamEntry {
     fn drop(&mut self) {
-        self.ledger.with(|streams| streams.open.remove(&self.stream));
+        self.ledger.with(|streams| {
+            streams.open.remove(&self.stream);
+            streams.trials.remove(&self.stream);
+        });
     }
 }
 

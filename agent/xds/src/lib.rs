@@ -6,9 +6,11 @@
 //! [`session`] drives one state machine from one gRPC stream, [`service`] is the gRPC server, and [`ledger`] records
 //! what every proxy acknowledged or rejected. In a burst, `pace` decides when a stream gets the next snapshot.
 //! Before that, `rate_limit_wait` keeps a snapshot back until the rate limit service has its rules.
+//! [`trial`] asks a proxy whether it would accept a resource.
 
 pub mod authentication;
 pub mod cache;
+mod filter_chain;
 mod grpc;
 pub mod ledger;
 mod log_layer;
@@ -21,6 +23,7 @@ pub mod request_log;
 pub mod service;
 pub mod session;
 pub mod tls;
+pub mod trial;
 
 mod token_cache;
 

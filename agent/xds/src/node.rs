@@ -65,7 +65,12 @@ fn version(reported: &UserAgentVersionType) -> Option<Arc<str>> {
     }
 }
 
-/// Whether the client has every kind of filter that a slot takes. Only Envoy lists its extensions.
+/// Whether the client is Envoy. No other lists its extensions.
+pub(crate) const fn is_envoy(node: &Node) -> bool {
+    !node.extensions.is_empty()
+}
+
+/// Whether the client has every kind of filter that a slot takes.
 pub(crate) fn has_slot_filters(node: &Node) -> bool {
     let enabled = node.extensions.iter().filter(|extension| !extension.disabled);
     slot_filter_types().all(|message| enabled.clone().any(|extension| extension.type_urls.contains(&message)))

@@ -26,7 +26,9 @@ use super::metrics::XdsMetrics;
 use super::node::NodeIdentity;
 use super::pace::Pacer;
 use super::rate_limit_wait::RateLimitWait;
-use crate::node::has_slot_filters;
+use super::trial::queue::TrialQueue;
+use crate::node::{has_slot_filters, is_envoy};
+use crate::protocol::push::Push;
 use crate::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVariant};
 use crate::protocol::wire::ResponseChunks;
 use crate::protocol::{delta, sotw};
@@ -39,6 +41,8 @@ pub(crate) trait Request: prost::Message + Default + 'static {
     fn node(&self) -> Option<&Node>;
     /// The type it is about; empty if the service implies it.
     fn type_url(&self) -> &str;
+    /// The nonce of the response that it replies to, and the message if it is a NACK.
+    fn reply(&self) -> (&str, Option<&str>);
     /// Applies the request to the state machine.
     fn apply(&self, stream: &mut XdsStream, kind: ResourceType, now: Instant) -> Option<ProxyReply>;
     /// Separates the request log's layer from the others, in a request for runtime layers.
@@ -57,6 +61,11 @@ impl Request for DeltaDiscoveryRequest {
 
     fn type_url(&self) -> &str {
         &self.type_url
+    }
+
+    fn reply(&self) -> (&str, Option<&str>) {
+        let error = self.error_detail.as_ref().map(|status| status.message.as_str());
+        (&self.response_nonce, error)
     }
 
     fn apply(&self, stream: &mut XdsStream, kind: ResourceType, now: Instant) -> Option<ProxyReply> {
@@ -81,6 +90,11 @@ impl Request for DiscoveryRequest {
 
     fn type_url(&self) -> &str {
         &self.type_url
+    }
+
+    fn reply(&self) -> (&str, Option<&str>) {
+        let error = self.error_detail.as_ref().map(|status| status.message.as_str());
+        (&self.response_nonce, error)
     }
 
     fn apply(&self, stream: &mut XdsStream, kind: ResourceType, now: Instant) -> Option<ProxyReply> {
@@ -158,9 +172,11 @@ async fn run<R: Request>(
     authenticate(shared, metadata, &node).await?;
 
     let mut session = Session::<R>::new(shared, only, node);
-    // Slots need one ordered stream, and a proxy that reports what it has in them when it reconnects.
-    session.stream.supports_slots =
-        only.is_none() && R::VARIANT == XdsVariant::Delta && first.node().is_some_and(has_slot_filters);
+    // Slots and preloading need one ordered stream, and a proxy that reports what it has when it reconnects.
+    let is_delta_ads = only.is_none() && R::VARIANT == XdsVariant::Delta;
+    session.stream.supports_slots = is_delta_ads && first.node().is_some_and(has_slot_filters);
+    session.stream.supports_preload = is_delta_ads && first.node().is_some_and(is_envoy);
+    let mut trial_requests = session.ledger_entry.receive_trials();
     session.on_request(&first)?;
     // The first request is large: it lists every extension and resource that the proxy has.
     drop(first);
@@ -188,6 +204,7 @@ async fn run<R: Request>(
                 Ok(()) => session.on_snapshot(&mut follower),
                 Err(_) => return Ok(()),
             },
+            Some(request) = trial_requests.recv() => session.trials.push(request),
             () = session.rate_limit_wait.ended() => {
                 if let Some(snapshot) = session.rate_limit_wait.advance() {
                     session.deliver(snapshot);
@@ -252,6 +269,7 @@ struct Session<R> {
     /// The types of which the ledger shows a rejection.
     rejecting: BTreeSet<ResourceType>,
     log_layer: LogLayer,
+    trials: TrialQueue,
     request: std::marker::PhantomData<R>,
 }
 
@@ -281,6 +299,7 @@ impl<R: Request> Session<R> {
             held: Vec::new(),
             rejecting: BTreeSet::new(),
             log_layer: LogLayer::default(),
+            trials: TrialQueue::default(),
             request: std::marker::PhantomData,
         }
     }
@@ -312,6 +331,13 @@ impl<R: Request> Session<R> {
 
     /// Applies a request to the state machine and the ledger.
     fn apply(&mut self, request: &R, kind: ResourceType) {
+        let (nonce, error) = request.reply();
+        self.trials.on_reply(nonce, error);
+        if self.stream.on_preload_reply(nonce)
+            && let Some(error) = error
+        {
+            tracing::warn!(node = %self.node.id, error, "Envoy rejected the preload listener; new listeners don't wait for their routes");
+        }
         let reply = request.apply(&mut self.stream, kind, Instant::now());
         let subscribed = self.stream.subscribed(kind).unwrap_or(0);
         self.ledger_entry
@@ -439,15 +465,27 @@ impl<R: Request> Session<R> {
         }
     }
 
-    /// The next response to send, if there is one. It is recorded in the ledger.
+    /// The next response to send, if there is one. The ledger records those that are part of a snapshot.
     fn next_response(&mut self) -> Option<Outgoing> {
         if let Some(response) = self.log_layer.next_response(R::VARIANT) {
             return ResponseChunks::encoded(&response, R::VARIANT).map(|pieces| Ok(Box::new(pieces)));
         }
-        let Some(push) = self.pacer.poll(&mut self.stream, Instant::now()) else {
-            let response = self.stream.next_slot_response()?.encode_to_vec();
-            return ResponseChunks::encoded(&response, R::VARIANT).map(|pieces| Ok(Box::new(pieces)));
-        };
+        let now = Instant::now();
+        if let Some(push) = self.stream.delay_start(now) {
+            return Some(Self::encode(push));
+        }
+        if let Some(push) = self.pacer.poll(&mut self.stream, now) {
+            self.record_sent(&push);
+            return Some(Self::encode(push));
+        }
+        if let Some(response) = self.stream.next_slot_response() {
+            return ResponseChunks::encoded(&response.encode_to_vec(), R::VARIANT).map(|pieces| Ok(Box::new(pieces)));
+        }
+        let preload = self.stream.poll_preload(now);
+        preload.or_else(|| self.trials.poll(&mut self.stream)).map(Self::encode)
+    }
+
+    fn record_sent(&self, push: &Push) {
         let subscribed = self.stream.subscribed(push.kind).unwrap_or(0);
         let sent = SentResponse {
             version: push.version_info.clone(),
@@ -458,8 +496,11 @@ impl<R: Request> Session<R> {
             delivery.subscribed = subscribed;
             delivery.send(sent);
         });
+    }
+
+    fn encode(push: Push) -> Outgoing {
         let pieces = ResponseChunks::for_push(push, R::VARIANT).map(Box::new);
-        Some(pieces.ok_or_else(|| Status::resource_exhausted("the response is larger than 4 GiB")))
+        pieces.ok_or_else(|| Status::resource_exhausted("the response is larger than 4 GiB"))
     }
 
     /// Brings the ledger up to date when there is nothing more to send.
@@ -467,6 +508,13 @@ impl<R: Request> Session<R> {
         self.clear_resolved_rejections();
         self.record_settled_types();
         self.record_held_changes();
+        for routes in self.stream.take_renewed_routes() {
+            tracing::warn!(
+                node = %self.node.id,
+                listener = usual_name(&routes),
+                "draining a listener, because replaced JWT filters with a remote JWKS have used up its filter slots"
+            );
+        }
     }
 
     /// Clears rejections that no longer apply: a reverted change leaves nothing to send, so no ACK would clear them.

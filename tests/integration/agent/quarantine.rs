@@ -9,7 +9,7 @@ use gateway_tests::xds_client::{ReceivedResources, XdsClient};
 use gateway_xds::table::ResourceType::{Listener, Route};
 use serde_json::Value;
 
-/// A NACK message that names no object, so that the agent has to bisect.
+/// A NACK message that names no object.
 const NACK_MESSAGE: &str = "out of order";
 
 /// Whether a resource contains `text`.
@@ -139,37 +139,18 @@ async fn only_nacked_routes_are_quarantined_while_other_routes_keep_changing() {
 
 /// After a start, the agent doesn't know which configuration the proxies accepted before.
 #[tokio::test]
-async fn changed_routes_are_not_quarantined_before_a_first_ack() {
+async fn only_the_nacked_route_is_quarantined_before_a_first_ack() {
     let routes = |value| routes([value, value, "odd", value, value, value, value, value]);
     let agent = Agent::start(&[GATEWAY, &routes("first")]).await;
-    let _proxy = XdsClient::with_nack_rule(agent.xds(), "infra/edge", |resource| {
+    let mut proxy = XdsClient::with_nack_rule(agent.xds(), "infra/edge", |resource| {
         contains_text(resource, "\"odd\"").then_some(NACK_MESSAGE)
     });
-    let refused = async |value: &str| {
-        wait::until(&format!("the refusal of {value}"), async || {
-            let snapshot = agent.snapshots().get("infra/edge").ok_or("no snapshot")?;
-            let served = snapshot.table.of(Route).iter().next().cloned().ok_or("no routes")?;
-            let is_newest = String::from_utf8_lossy(&served.body).contains(value);
-            let nodes = agent.ledger().read();
-            let rejected = nodes
-                .iter()
-                .filter_map(|node| node.types.get(&Route)?.rejected.as_ref());
-            let mut versions = rejected
-                .flat_map(|rejection| &rejection.resources)
-                .map(|resource| &resource.version);
-            if is_newest && versions.any(|version| *version == served.version_info()) {
-                Ok(())
-            } else {
-                Err("not yet")
-            }
-        })
-        .await;
-    };
-    refused("first").await;
-    for value in ["second", "third", "fourth"] {
+    for value in ["first", "second", "third"] {
         agent.write("objects.yaml", &[GATEWAY, &routes(value)]);
-        refused(value).await;
+        proxy.until(value, |received| count(received, value) == 7).await;
     }
+    let refused = "parents: [{conditions: [{type: Accepted, status: 'False', reason: UnsupportedValue}, {}]}]";
+    agent.expect_status("HTTPRoute", "shop/r2", refused).await;
     let accepted = "parents: [{conditions: [{type: Accepted, status: 'True'}, {}]}]";
     for route in ["shop/r0", "shop/r1", "shop/r3", "shop/r7"] {
         agent.expect_status("HTTPRoute", route, accepted).await;

@@ -31,7 +31,7 @@ use crate::rate_limit::publisher::RateLimitPublisher;
 use crate::translation::change_wait::ChangeWait;
 use crate::translation::first_wait::{FirstWait, RECHECK_INTERVAL, RestoringKinds};
 use crate::translation::observer::{TranslatedObjects, TranslationObserver};
-use crate::translation::quarantine::{NackVerdict, Quarantine};
+use crate::translation::quarantine::{Quarantine, QuarantinedObject};
 use crate::translation::quarantine_store::QuarantineChannels;
 use crate::translation::retention::RetainedProxies;
 
@@ -150,8 +150,8 @@ impl ExternalChannels {
 /// The inputs of the quarantine.
 #[derive(Debug)]
 pub struct QuarantineInputs {
-    /// Verdicts from the proxies' current NACKs and ACKs.
-    pub verdicts: mpsc::Receiver<NackVerdict>,
+    /// The culprits of each search for the cause of a NACK.
+    pub verdicts: mpsc::Receiver<Vec<QuarantinedObject>>,
     /// The persisted quarantine, shared with earlier and other agents.
     pub remembered: QuarantineChannels,
 }
@@ -323,7 +323,7 @@ impl Translator {
         let mut span = trace.span("translate", Instant::now());
         span.set_count("gateway.objects", loaded.resources.len());
         let mut resources = self.complete_input(loaded, now, answers);
-        let rolled_back = self.apply_quarantine(&mut resources, loaded.complete);
+        let rolled_back = self.apply_quarantine(loaded, &mut resources);
         let mut outcome = self.run_pipeline(resources, span).await?;
         for (ir_key, why) in rolled_back {
             if let Some(snapshot) = outcome.snapshots.get_mut(&ir_key) {
@@ -365,8 +365,8 @@ impl Translator {
     }
 
     /// Does [`Quarantine::apply`], and passes what is still quarantined to the store and the metrics.
-    fn apply_quarantine(&mut self, resources: &mut Resources, is_complete: bool) -> BTreeMap<Arc<str>, String> {
-        let rolled_back = self.quarantine.apply(resources, is_complete);
+    fn apply_quarantine(&mut self, loaded: &LoadedObjects, resources: &mut Resources) -> BTreeMap<Arc<str>, String> {
+        let rolled_back = self.quarantine.apply(loaded, resources);
         let held = &self.quarantine_inputs.remembered.held;
         send_if_changed(held, self.quarantine.held());
         self.outputs.metrics.quarantined(held.borrow().len());

@@ -1,21 +1,41 @@
-//! The quarantine of objects that proxies reject. Each is served without the rejected part until it is changed, so that
-//! everything else on its listener can still be updated.
+//! The quarantine of objects that proxies reject. Each is served without the rejected part until it or something that it
+//! refers to is changed, so that everything else on its listener can still be updated.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use gateway_agent_provider::LoadedObjects;
 use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{AdmissionError, ObjectKey};
 use gateway_api::raw_object::RawKind;
 use gateway_resources::Resources;
+use gateway_resources::references::{referenced_by_manifest, referenced_by_object};
 use gateway_translate::decision::RouteKind;
 use serde_json::Value;
 use tracing::{info, warn};
+use xxhash_rust::xxh3::Xxh3;
 
-/// An object blamed for a NACK, and the reason.
+/// The kinds whose content becomes part of the configuration of an object that refers to them.
+const REFERENCED_KINDS: [ObjectKind; 6] = [
+    ObjectKind::EnvoyProxy,
+    ObjectKind::Backend,
+    ObjectKind::HttpRouteFilter,
+    ObjectKind::Secret,
+    ObjectKind::ConfigMap,
+    ObjectKind::ClusterTrustBundle,
+];
+
+/// The kinds that have certificates and CAs. One that is marked as rejected is an invalid reference.
+pub const TLS_KINDS: [ObjectKind; 3] = [
+    ObjectKind::Secret,
+    ObjectKind::ConfigMap,
+    ObjectKind::ClusterTrustBundle,
+];
+
+/// An object that caused a NACK, and the reason.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Suspect {
+pub struct QuarantinedObject {
     /// The fleet whose proxies refuse it.
     pub ir_key: Arc<str>,
     /// Its kind.
@@ -24,33 +44,30 @@ pub struct Suspect {
     pub key: ObjectKey,
     /// Its content when it was rejected, without metadata and status.
     pub spec: Value,
-    /// Its version in the last translation that proxies ACKed; `None` if it didn't exist then.
+    /// Its [`references_hash`] then; `None` in the record of an agent that stored none.
+    pub references: Option<String>,
+    /// The version that is served in its place, if it is a setting of a fleet.
     pub last_acked: Option<AnyObject>,
     /// The field, if known, and Envoy's error message.
     pub refusal: AdmissionError,
 }
 
-/// What the proxies' NACKs and ACKs mean for the served objects.
-#[derive(Clone, Debug, PartialEq)]
-pub enum NackVerdict {
-    /// This object caused a NACK.
-    Quarantine(Box<Suspect>),
-    /// The changes of these objects are taken back, to see whether proxies ACK the rest.
-    Withhold(Vec<Suspect>),
-    /// The objects that were withheld last are tried next.
-    Release,
-}
-
-impl Suspect {
-    /// Whether the object can be quarantined: it can be marked as rejected, or has an accepted version to fall back to.
-    pub fn can_be_quarantined(&self) -> bool {
-        can_be_marked(self.kind) || self.last_acked.is_some()
+impl QuarantinedObject {
+    /// Whether the object can be marked as rejected, or has an accepted version to fall back to.
+    pub(super) fn can_be_quarantined(&self) -> bool {
+        has_own_rules(self.kind) || TLS_KINDS.contains(&self.kind) || self.last_acked.is_some()
     }
 
-    /// The object in `resources`, if it hasn't changed since it was rejected.
-    fn unchanged(&self, resources: &Resources) -> Option<AnyObject> {
-        let object = resources.get(self.kind.names().kind, &self.key)?;
-        (spec_of(&object).as_ref() == Some(&self.spec)).then_some(object)
+    /// The object in `loaded`, unless it or its references have changed since it was rejected.
+    fn unchanged(&self, loaded: &LoadedObjects) -> Option<AnyObject> {
+        let object = loaded.resources.get(self.kind.names().kind, &self.key)?;
+        if spec_of(&object).as_ref() != Some(&self.spec) {
+            return None;
+        }
+        match &self.references {
+            Some(hash) if loaded.complete && *hash != references_hash(&object, &self.ir_key, &loaded.resources) => None,
+            _ => Some(object),
+        }
     }
 
     /// The message that the fleet is served the object's previous version, for kinds whose status can't report it.
@@ -65,22 +82,20 @@ impl Suspect {
 /// The quarantined objects.
 #[derive(Debug, Default)]
 pub(super) struct Quarantine {
-    held: BTreeMap<(ObjectKind, ObjectKey), Suspect>,
-    /// A stack of groups withheld during bisection until the other candidates are ACKed. The last group is tried next.
-    waiting: Vec<Vec<Suspect>>,
+    held: BTreeMap<(ObjectKind, ObjectKey), QuarantinedObject>,
     verdicts: u64,
 }
 
 impl Quarantine {
-    /// Carries out `verdict` from the next [`Self::apply`] on.
-    pub(super) fn follow(&mut self, verdict: NackVerdict) {
+    /// Quarantines the `culprits` of one verdict from the next [`Self::apply`] on.
+    pub(super) fn follow(&mut self, culprits: Vec<QuarantinedObject>) {
         self.verdicts += 1;
-        match verdict {
-            NackVerdict::Quarantine(suspect) => self.hold(*suspect),
-            NackVerdict::Withhold(group) => self.waiting.push(group),
-            NackVerdict::Release => {
-                self.waiting.pop();
-            }
+        for culprit in culprits {
+            let QuarantinedObject { ir_key, key, .. } = &culprit;
+            let kind = culprit.kind.names().kind;
+            let AdmissionError { path, message } = &culprit.refusal;
+            warn!(%ir_key, kind, %key, path, message, "Envoy rejected this object: it is quarantined until it changes");
+            self.held.insert((culprit.kind, key.clone()), culprit);
         }
     }
 
@@ -89,107 +104,54 @@ impl Quarantine {
         self.verdicts
     }
 
-    /// Quarantines an object. If it is rejected again while quarantined, it loses all its rules.
-    fn hold(&mut self, mut suspect: Suspect) {
-        let Suspect {
-            ir_key,
-            kind,
-            key,
-            spec,
-            last_acked: _,
-            refusal,
-        } = &mut suspect;
-        let place = (*kind, key.clone());
-        if self.held.get(&place).is_some_and(|held| held.spec == *spec) {
-            "spec".clone_into(&mut refusal.path);
-        }
-        let kind = kind.names().kind;
-        let AdmissionError { path, message } = refusal;
-        warn!(%ir_key, kind, %key, path, message, "Envoy rejected this object: it is quarantined until it changes");
-        self.held.insert(place, suspect);
-    }
-
     /// Adds the objects quarantined by other or earlier agents. Those that have changed since are released by `apply`.
-    pub(super) fn restore(&mut self, known: &[Suspect]) {
-        for suspect in known {
+    pub(super) fn restore(&mut self, known: &[QuarantinedObject]) {
+        for culprit in known {
             self.held
-                .entry((suspect.kind, suspect.key.clone()))
-                .or_insert_with(|| suspect.clone());
+                .entry((culprit.kind, culprit.key.clone()))
+                .or_insert_with(|| culprit.clone());
         }
     }
 
     /// The quarantined objects.
-    pub(super) fn held(&self) -> Arc<[Suspect]> {
+    pub(super) fn held(&self) -> Arc<[QuarantinedObject]> {
         self.held.values().cloned().collect()
     }
 
-    /// Applies the quarantine to `resources`. Releases objects that have changed, or that are gone if `resources` is
-    /// `complete`. Returns, by IR key, why a fleet is served the previous version of an object whose status can't
-    /// report it.
-    pub(super) fn apply(&mut self, resources: &mut Resources, complete: bool) -> BTreeMap<Arc<str>, String> {
-        let rolled_back = self.apply_held(resources, complete);
-        self.apply_withheld(resources);
-        rolled_back
-    }
-
-    /// The part of [`Self::apply`] for the objects that are known to be rejected.
-    fn apply_held(&mut self, resources: &mut Resources, complete: bool) -> BTreeMap<Arc<str>, String> {
+    /// Applies the quarantine to `resources`, which are made from `loaded`. Releases objects that have changed, or that
+    /// are gone if `loaded` is complete. Returns, by IR key, why a fleet is served the previous version of an object
+    /// whose status can't report it.
+    pub(super) fn apply(&mut self, loaded: &LoadedObjects, resources: &mut Resources) -> BTreeMap<Arc<str>, String> {
         let mut rolled_back = BTreeMap::new();
-        self.held.retain(|(kind, key), suspect| {
-            if !complete && resources.get(kind.names().kind, key).is_none() {
+        self.held.retain(|(kind, key), culprit| {
+            if !loaded.complete && loaded.resources.get(kind.names().kind, key).is_none() {
                 return true;
             }
-            let Some(object) = suspect.unchanged(resources) else {
+            let Some(object) = culprit.unchanged(loaded) else {
                 info!(kind = kind.names().kind, %key, "the object changed and is released from quarantine");
                 return false;
             };
 
-            if !can_be_marked(*kind)
-                && let Some(last_acked) = &suspect.last_acked
+            if !has_own_rules(*kind)
+                && let Some(last_acked) = &culprit.last_acked
             {
                 resources.insert(last_acked.clone());
                 rolled_back
-                    .entry(Arc::clone(&suspect.ir_key))
-                    .or_insert_with(|| suspect.rollback_message());
+                    .entry(Arc::clone(&culprit.ir_key))
+                    .or_insert_with(|| culprit.rollback_message());
             } else {
-                resources.insert(marked(object, &suspect.refusal));
+                resources.insert(object.with_rejection(culprit.refusal.clone()));
             }
             true
         });
         rolled_back
     }
-
-    /// Takes back the changes of the candidates that a bisection withholds, and releases those that have changed again.
-    fn apply_withheld(&mut self, resources: &mut Resources) {
-        for group in &mut self.waiting {
-            group.retain(|suspect| {
-                let Some(object) = suspect.unchanged(resources) else {
-                    return false;
-                };
-                if is_policy(suspect.kind) {
-                    // Fail closed: omitting a policy or using its previous version could allow unauthorized access.
-                    resources.insert(marked(object, &suspect.refusal));
-                } else if let Some(last_acked) = &suspect.last_acked {
-                    resources.insert(last_acked.clone());
-                } else {
-                    resources.remove(&object);
-                }
-                true
-            });
-        }
-    }
 }
 
-/// Whether translation can handle objects of a kind that are marked as rejected: it fails closed for what they cover,
-/// and reports that in their statuses. Everything else depends on the other kinds, so those fall back to their previous
-/// version.
-pub fn can_be_marked(kind: ObjectKind) -> bool {
-    is_policy(kind) || RouteKind::of(kind).is_some()
-}
-
-/// Whether `kind` is that of a policy.
-pub fn is_policy(kind: ObjectKind) -> bool {
-    RawKind::named(kind.names().kind).is_some()
+/// Whether objects of `kind` cover rules that can fail closed, and have a status that says so. They never fall back to a
+/// previous version.
+fn has_own_rules(kind: ObjectKind) -> bool {
+    RawKind::named(kind.names().kind).is_some() || RouteKind::of(kind).is_some()
 }
 
 /// An object's manifest without `metadata` and `status`.
@@ -202,32 +164,64 @@ pub fn spec_of(object: &AnyObject) -> Option<Value> {
     Some(manifest)
 }
 
-/// The object, marked as rejected by proxies.
-fn marked(mut object: AnyObject, refusal: &AdmissionError) -> AnyObject {
-    let refused = || Some(Box::new(refusal.clone()));
-    match &mut object {
-        AnyObject::HttpRoute(route) => Arc::make_mut(route).metadata.refused = refused(),
-        AnyObject::GrpcRoute(route) => Arc::make_mut(route).metadata.refused = refused(),
-        AnyObject::TlsRoute(route) => Arc::make_mut(route).metadata.refused = refused(),
-        AnyObject::TcpRoute(route) => Arc::make_mut(route).metadata.refused = refused(),
-        AnyObject::UdpRoute(route) => Arc::make_mut(route).metadata.refused = refused(),
-        AnyObject::Raw(policy) => Arc::make_mut(policy).refusals.push(refusal.clone()),
-        _ => {}
+/// A hash of what `object` refers to in `resources`, directly or not, and of the EnvoyProxies of the fleet `ir_key`. The
+/// mistake may be in any of these.
+pub fn references_hash(object: &AnyObject, ir_key: &str, resources: &Resources) -> String {
+    let mut pending = references_of(object);
+    pending.extend(fleet_settings(ir_key, resources));
+
+    let mut hash = Xxh3::new();
+    let mut seen = BTreeSet::new();
+    while let Some((kind, key)) = pending.pop_first() {
+        if seen.insert((kind, key.clone()))
+            && let Some(referenced) = referenced_object(resources, kind, &key)
+        {
+            // The UID keeps a reader of the hash from guessing the content of a Secret.
+            let uid = referenced.metadata().uid.as_deref().unwrap_or_default();
+            let spec = spec_of(&referenced).unwrap_or_default();
+            hash.update(format!("{key} {uid} {spec}").as_bytes());
+            pending.extend(references_of(&referenced));
+        }
     }
-    object
+    format!("{:016x}", hash.digest())
 }
 
-/// Whether the object is marked as rejected.
-pub fn is_marked(object: &AnyObject) -> bool {
-    match object {
-        AnyObject::HttpRoute(route) => route.metadata.refused.is_some(),
-        AnyObject::GrpcRoute(route) => route.metadata.refused.is_some(),
-        AnyObject::TlsRoute(route) => route.metadata.refused.is_some(),
-        AnyObject::TcpRoute(route) => route.metadata.refused.is_some(),
-        AnyObject::UdpRoute(route) => route.metadata.refused.is_some(),
-        AnyObject::Raw(policy) => !policy.refusals.is_empty(),
-        _ => false,
+/// The object of `kind` that a reference to `key` finds. That has a namespace even if the kind has none.
+pub fn referenced_object(resources: &Resources, kind: ObjectKind, key: &ObjectKey) -> Option<AnyObject> {
+    let names = kind.names();
+    let namespace = if names.namespaced { &*key.namespace } else { "" };
+    resources.get(names.kind, &ObjectKey::new(namespace, &key.name))
+}
+
+fn references_of(object: &AnyObject) -> BTreeSet<(ObjectKind, ObjectKey)> {
+    // An object that was decoded from JSON can always be written as JSON.
+    let manifest = object.manifest().unwrap_or_default();
+    let mut references = BTreeSet::new();
+    for kind in REFERENCED_KINDS {
+        let keys = referenced_by_manifest(object.row(), &manifest, kind);
+        references.extend(keys.into_iter().map(|key| (kind, key)));
     }
+    references
+}
+
+/// The EnvoyProxies of the fleet `ir_key`: those of its Gateway and class, or of a class that merges its Gateways.
+fn fleet_settings(ir_key: &str, resources: &Resources) -> Vec<(ObjectKind, ObjectKey)> {
+    let gateway = ir_key
+        .split_once('/')
+        .and_then(|(namespace, name)| resources.gateways().get(&ObjectKey::new(namespace, name)));
+    let class_name = gateway.map_or(ir_key, |gateway| &gateway.spec.gateway_class_name);
+    let class = resources.gateway_classes().get(&ObjectKey::new("", class_name));
+
+    let owners = [
+        gateway.cloned().map(AnyObject::Gateway),
+        class.cloned().map(AnyObject::GatewayClass),
+    ];
+    let mut settings = Vec::new();
+    for owner in owners.iter().flatten() {
+        let keys = referenced_by_object(owner, ObjectKind::EnvoyProxy);
+        settings.extend(keys.into_iter().map(|key| (ObjectKind::EnvoyProxy, key)));
+    }
+    settings
 }
 
 #[cfg(test)]
@@ -270,30 +264,35 @@ spec:
             .collect()
     }
 
-    fn route_suspect(resources: &Resources, path: &str) -> Suspect {
+    /// A verdict on the Route in `manifests`.
+    fn route_verdict(manifests: &str, path: &str) -> Vec<QuarantinedObject> {
+        let resources = resources(manifests);
         let key = ObjectKey::new("shop", "cart");
-        let spec = resources
-            .get("HTTPRoute", &key)
-            .and_then(|route| spec_of(&route))
-            .unwrap();
+        let route = resources.get("HTTPRoute", &key).unwrap();
         let refusal = AdmissionError {
             path: path.to_owned(),
             message: "no".to_owned(),
         };
-        Suspect {
+        vec![QuarantinedObject {
             ir_key: "shop/edge".into(),
             kind: ObjectKind::HttpRoute,
             key,
-            spec,
+            spec: spec_of(&route).unwrap(),
+            references: Some(references_hash(&route, "shop/edge", &resources)),
             last_acked: None,
             refusal,
-        }
+        }]
     }
 
     /// For each route that is served: its prefix, and whether it answers 500.
     fn served(quarantine: &mut Quarantine, manifests: &str) -> Vec<(String, bool)> {
         let mut resources = resources(manifests);
-        quarantine.apply(&mut resources, true);
+        let loaded = LoadedObjects {
+            resources: Arc::new(resources.clone()),
+            complete: true,
+            ..LoadedObjects::default()
+        };
+        quarantine.apply(&loaded, &mut resources);
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
         let listener = outcome
             .translation
@@ -324,7 +323,7 @@ spec:
     fn quarantined_rule_returns_500_until_its_route_changes() {
         let pair = |a, b| [("/a".to_owned(), a), ("/b".to_owned(), b)];
         let mut quarantine = Quarantine::default();
-        quarantine.hold(route_suspect(&resources(MANIFESTS), "spec.rules[1].filters[0]"));
+        quarantine.follow(route_verdict(MANIFESTS, "spec.rules[1].filters[0]"));
         assert_eq!(served(&mut quarantine, MANIFESTS), pair(false, true));
         assert_eq!(
             served(&mut quarantine, MANIFESTS),
@@ -341,12 +340,36 @@ spec:
             "and is forgotten"
         );
 
-        quarantine.hold(route_suspect(
-            &resources(MANIFESTS),
-            "spec.rules[0].matches[0].path.value",
-        ));
+        quarantine.follow(route_verdict(MANIFESTS, "spec.rules[0].matches[0].path.value"));
         assert_eq!(served(&mut quarantine, MANIFESTS), [("/b".to_owned(), false)]);
-        quarantine.hold(route_suspect(&resources(MANIFESTS), ""));
-        assert_eq!(served(&mut quarantine, MANIFESTS), [], "it was refused once more");
+        quarantine.follow(route_verdict(MANIFESTS, "spec"));
+        assert_eq!(served(&mut quarantine, MANIFESTS), []);
+    }
+
+    #[test]
+    fn quarantined_route_is_released_when_an_object_behind_its_references_changes() {
+        let filter =
+            "{type: ExtensionRef, extensionRef: {group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: page}}";
+        let manifests = |body: &str, unrelated: &str| {
+            format!(
+                "{MANIFESTS}  - {{matches: [{{path: {{value: /c}}}}], filters: [{filter}]}}
+---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: HTTPRouteFilter
+metadata: {{name: page, namespace: shop}}
+spec: {{directResponse: {{body: {{type: ValueRef, valueRef: {{group: '', kind: ConfigMap, name: page}}}}}}}}
+---
+{{apiVersion: v1, kind: ConfigMap, metadata: {{name: page, namespace: shop}}, data: {{response.body: {body}}}}}
+---
+{{apiVersion: v1, kind: ConfigMap, metadata: {{name: other, namespace: shop}}, data: {{text: {unrelated}}}}}
+"
+            )
+        };
+        let mut quarantine = Quarantine::default();
+        quarantine.follow(route_verdict(&manifests("bad", "a"), "spec.rules[2]"));
+        served(&mut quarantine, &manifests("bad", "b"));
+        assert_eq!(quarantine.held().len(), 1);
+        served(&mut quarantine, &manifests("good", "b"));
+        assert_eq!(quarantine.held().len(), 0);
     }
 }

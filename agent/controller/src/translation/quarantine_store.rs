@@ -29,7 +29,7 @@ use tokio::sync::watch;
 use tracing::{debug, warn};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::quarantine::Suspect;
+use super::quarantine::QuarantinedObject;
 
 /// The file in the state directory.
 const FILE: &str = "refused.json";
@@ -52,9 +52,9 @@ pub enum QuarantineStore {
 #[derive(Debug)]
 pub struct QuarantineChannels {
     /// The objects quarantined by an earlier agent or another replica.
-    pub known: watch::Receiver<Arc<[Suspect]>>,
+    pub known: watch::Receiver<Arc<[QuarantinedObject]>>,
     /// The objects quarantined by this agent.
-    pub held: watch::Sender<Arc<[Suspect]>>,
+    pub held: watch::Sender<Arc<[QuarantinedObject]>>,
 }
 
 /// The persisted form of a quarantined object.
@@ -70,6 +70,9 @@ struct QuarantineRecord {
     message: String,
     /// The rejected content of the object.
     spec: Value,
+    /// The hash of what it refers to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    references: Option<String>,
     /// The object's last accepted version.
     #[serde(skip_serializing_if = "Option::is_none")]
     served_as: Option<Value>,
@@ -96,10 +99,10 @@ impl QuarantineStore {
 }
 
 /// Loads the quarantine that an earlier agent saved in the folder.
-fn read_file(folder: &Path) -> Arc<[Suspect]> {
+fn read_file(folder: &Path) -> Arc<[QuarantinedObject]> {
     let path = folder.join(FILE);
     match read_records(&path) {
-        Ok(records) => usable_suspects(records),
+        Ok(records) => usable_entries(records),
         Err(error) => {
             warn!(%error, "can't read {}: starting with an empty quarantine", path.display());
             Arc::default()
@@ -117,27 +120,27 @@ fn read_records(path: &Path) -> anyhow::Result<Vec<QuarantineRecord>> {
 }
 
 /// The quarantine entries of `records`. Each record that this agent can't use is logged.
-fn usable_suspects(records: Vec<QuarantineRecord>) -> Arc<[Suspect]> {
-    let mut suspects = Vec::new();
+fn usable_entries(records: Vec<QuarantineRecord>) -> Arc<[QuarantinedObject]> {
+    let mut culprits = Vec::new();
     for record in records {
         let kind = record.kind.clone();
         let key = ObjectKey::new(&record.namespace, &record.name);
-        match record.into_suspect() {
-            Ok(suspect) => suspects.push(suspect),
+        match record.into_entry() {
+            Ok(culprit) => culprits.push(culprit),
             Err(why) => warn!(kind, %key, why, "can't restore the quarantine of this object; Envoy gets it again"),
         }
     }
-    suspects.into()
+    culprits.into()
 }
 
 /// Writes the quarantine to the file whenever it changes.
-async fn save_to_file(folder: PathBuf, mut held: watch::Receiver<Arc<[Suspect]>>) {
+async fn save_to_file(folder: PathBuf, mut held: watch::Receiver<Arc<[QuarantinedObject]>>) {
     loop {
         changed(&mut held).await;
         let records: Vec<QuarantineRecord> = held
             .borrow_and_update()
             .iter()
-            .map(QuarantineRecord::from_suspect)
+            .map(QuarantineRecord::from_entry)
             .collect();
         let text = serde_json::to_vec(&records).map_err(anyhow::Error::from);
         if let Err(error) = text.and_then(|text| replace(&folder, FILE, &text)) {
@@ -149,8 +152,8 @@ async fn save_to_file(folder: PathBuf, mut held: watch::Receiver<Arc<[Suspect]>>
 /// Syncs the quarantine with other agents through the ConfigMap.
 async fn sync_config_map(
     maps: Api<ConfigMap>,
-    mut held: watch::Receiver<Arc<[Suspect]>>,
-    sender: watch::Sender<Arc<[Suspect]>>,
+    mut held: watch::Receiver<Arc<[QuarantinedObject]>>,
+    sender: watch::Sender<Arc<[QuarantinedObject]>>,
 ) {
     let named = watching::config().fields(&format!("metadata.name={REFUSED_CONFIG_MAP}"));
     let mut events = pin!(watching::follow(maps.clone(), named, Clock::System));
@@ -200,7 +203,7 @@ fn is_forbidden(error: &watcher::Error) -> bool {
 }
 
 /// The quarantined objects in the ConfigMap.
-fn read_map(map: ConfigMap) -> Arc<[Suspect]> {
+fn read_map(map: ConfigMap) -> Arc<[QuarantinedObject]> {
     let mut records = Vec::new();
     for (entry, text) in map.data.unwrap_or_default() {
         match serde_json::from_str(&text) {
@@ -208,18 +211,18 @@ fn read_map(map: ConfigMap) -> Arc<[Suspect]> {
             Err(error) => warn!(entry, %error, "ignoring an invalid entry of ConfigMap {REFUSED_CONFIG_MAP}"),
         }
     }
-    usable_suspects(records)
+    usable_entries(records)
 }
 
 /// The ConfigMap entries for the quarantined objects. Secrets are left out, since the ConfigMap's readers may not be
 /// allowed to read them.
-fn entries(held: &[Suspect]) -> BTreeMap<String, String> {
+fn entries(held: &[QuarantinedObject]) -> BTreeMap<String, String> {
     let mut entries = BTreeMap::new();
-    for suspect in held.iter().filter(|suspect| suspect.kind != Secret::ROW) {
-        let kind = suspect.kind.names().kind;
-        let name = format!("{kind}.{:016x}", xxh3_64(suspect.key.to_string().as_bytes()));
+    for culprit in held.iter().filter(|culprit| culprit.kind != Secret::ROW) {
+        let kind = culprit.kind.names().kind;
+        let name = format!("{kind}.{:016x}", xxh3_64(culprit.key.to_string().as_bytes()));
         // A record has only strings and JSON values, so writing it can't fail.
-        if let Ok(text) = serde_json::to_string_pretty(&QuarantineRecord::from_suspect(suspect)) {
+        if let Ok(text) = serde_json::to_string_pretty(&QuarantineRecord::from_entry(culprit)) {
             entries.insert(name, text);
         }
     }
@@ -274,15 +277,16 @@ async fn create(maps: &Api<ConfigMap>, changes: &BTreeMap<String, Option<String>
 }
 
 impl QuarantineRecord {
-    fn from_suspect(suspect: &Suspect) -> Self {
-        let Suspect {
+    fn from_entry(culprit: &QuarantinedObject) -> Self {
+        let QuarantinedObject {
             ir_key,
             kind,
             key,
             spec,
+            references,
             last_acked,
             refusal: AdmissionError { path, message },
-        } = suspect;
+        } = culprit;
         Self {
             fleet: Arc::clone(ir_key),
             kind: kind.names().kind.to_owned(),
@@ -291,13 +295,14 @@ impl QuarantineRecord {
             field: path.clone(),
             message: message.clone(),
             spec: spec.clone(),
+            references: references.clone(),
             // An object that was decoded from JSON can always be written as JSON.
             served_as: last_acked.as_ref().and_then(|object| object.manifest().ok()),
         }
     }
 
     /// The quarantine entry, or why this agent can't decode the object or hold it back.
-    fn into_suspect(self) -> Result<Suspect, String> {
+    fn into_entry(self) -> Result<QuarantinedObject, String> {
         let Self {
             fleet,
             kind,
@@ -306,6 +311,7 @@ impl QuarantineRecord {
             field,
             message,
             spec,
+            references,
             served_as,
         } = self;
         let kind = ObjectKind::named(&kind).ok_or("this agent doesn't know its kind")?;
@@ -314,18 +320,19 @@ impl QuarantineRecord {
             Some(Err(error)) => return Err(format!("its previous version is invalid at {:?}", error.path)),
             None => None,
         };
-        let suspect = Suspect {
+        let culprit = QuarantinedObject {
             ir_key: fleet,
             kind,
             key: ObjectKey::new(&namespace, &name),
             spec,
+            references,
             last_acked,
             refusal: AdmissionError { path: field, message },
         };
-        if !suspect.can_be_quarantined() {
+        if !culprit.can_be_quarantined() {
             return Err("it has no previous version to serve".to_owned());
         }
-        Ok(suspect)
+        Ok(culprit)
     }
 }
 
@@ -374,7 +381,7 @@ mod tests {
         (StatusCode::OK, answer.to_string())
     }
 
-    fn proxy_suspect(name: &str) -> Suspect {
+    fn proxy_entry(name: &str) -> QuarantinedObject {
         let object = |path: &str| {
             let sink = json!({"sinks": [{"type": "File", "file": {"path": path}}]});
             let spec = json!({"telemetry": {"accessLog": {"settings": [sink]}}});
@@ -383,11 +390,12 @@ mod tests {
         };
         let now: AnyObject = object("/no/such");
         let taken = object("/dev/stdout");
-        Suspect {
+        QuarantinedObject {
             ir_key: "infra/edge".into(),
             kind: ObjectKind::EnvoyProxy,
             key: now.key(),
             spec: super::super::quarantine::spec_of(&now).unwrap(),
+            references: Some("0123456789abcdef".to_owned()),
             last_acked: Some(taken),
             refusal: AdmissionError {
                 path: "spec".to_owned(),
@@ -417,17 +425,15 @@ mod tests {
         };
 
         let first = start();
-        first.held.send_replace([proxy_suspect("a"), proxy_suspect("b")].into());
+        first.held.send_replace([proxy_entry("a"), proxy_entry("b")].into());
         written(2).await;
-        first.held.send_replace([proxy_suspect("b")].into());
+        first.held.send_replace([proxy_entry("b")].into());
         written(1).await;
         let mut second = start();
         second.known.changed().await.unwrap();
-        assert_eq!(**second.known.borrow(), [proxy_suspect("b")]);
+        assert_eq!(**second.known.borrow(), [proxy_entry("b")]);
         // A second agent adds its entry to those of the first.
-        second
-            .held
-            .send_replace([proxy_suspect("b"), proxy_suspect("c")].into());
+        second.held.send_replace([proxy_entry("b"), proxy_entry("c")].into());
         written(2).await;
     }
 
@@ -442,23 +448,33 @@ mod tests {
 
     #[test]
     fn unusable_record_has_a_reason_and_does_not_affect_the_others() {
-        let record = || QuarantineRecord::from_suspect(&proxy_suspect("a"));
+        let record = || QuarantineRecord::from_entry(&proxy_entry("a"));
         let unknown_kind = || QuarantineRecord {
             kind: "Unknown".to_owned(),
             ..record()
         };
         assert_eq!(
-            unknown_kind().into_suspect(),
+            unknown_kind().into_entry(),
             Err("this agent doesn't know its kind".to_owned())
         );
-        assert_eq!(*usable_suspects(vec![unknown_kind(), record()]), [proxy_suspect("a")]);
+        assert_eq!(*usable_entries(vec![unknown_kind(), record()]), [proxy_entry("a")]);
+    }
+
+    #[test]
+    fn record_without_a_hash_of_references_is_restored() {
+        let stored = json!({
+            "fleet": "infra/edge", "kind": "SecurityPolicy", "namespace": "shop", "name": "login",
+            "field": "", "message": "rejected by Envoy: no", "spec": {"spec": {}},
+        });
+        let record: QuarantineRecord = serde_json::from_value(stored).unwrap();
+        assert_eq!(record.into_entry().unwrap().references, None);
     }
 
     #[test]
     fn quarantined_secret_is_not_written_to_the_config_map() {
-        let secret = Suspect {
+        let secret = QuarantinedObject {
             kind: Secret::ROW,
-            ..proxy_suspect("a")
+            ..proxy_entry("a")
         };
         assert_eq!(entries(&[secret]), BTreeMap::new());
     }
@@ -470,9 +486,9 @@ mod tests {
         let start = || QuarantineStore::Folder(folder.path().to_owned()).start(&tasks);
         let first = start();
         assert_eq!(**first.known.borrow(), []);
-        first.held.send_replace([proxy_suspect("a")].into());
+        first.held.send_replace([proxy_entry("a")].into());
         until("the file has the entry", async || {
-            **start().known.borrow() == [proxy_suspect("a")]
+            **start().known.borrow() == [proxy_entry("a")]
         })
         .await;
     }

@@ -1,159 +1,187 @@
-//! Narrows several suspects down to one, by withholding half of them until proxies have replied to the rest.
+//! Finds the culprits in an ordered list of candidates, from whether a proxy accepts selections of them.
 //!
-//! Other objects may keep changing meanwhile, so that every NACK has new suspects. The search stays with the objects
-//! that it began with, and ends when proxies ACK without one of them and give the same NACK with it.
+//! A culprit is the candidate with which an accepted start of the list becomes a rejected one. It is closed, and the
+//! search continues after it. In the end the proxy accepts the whole list with the culprits closed, and has rejected it
+//! with any one of them open. Nothing is blamed without that proof.
 
-use gateway_agent_controller::translation::quarantine::{NackVerdict, Suspect, is_policy};
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::suspects::Suspects;
+use gateway_agent_xds::trial::TrialResult;
 
-/// How a step of the search ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum StepEnd {
-    Acked,
-    TimedOut,
+/// How one culprit is closed, and why.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Closure {
+    /// The index among the candidate's ways to close it.
+    pub(super) way: usize,
+    pub(super) error: String,
 }
 
-/// The state of a search.
-#[derive(Debug, Default)]
-pub(super) struct Bisection {
-    /// The objects among which it searches.
-    candidates: Vec<Suspect>,
-    /// A stack of the groups that are withheld. The last group is tried next.
-    withheld: Vec<Vec<Suspect>>,
-    /// The object that the current step adds to a configuration that proxies ACKed, if it adds just one.
-    on_trial: Option<Suspect>,
+/// By the index of the candidate.
+pub(super) type Culprits = BTreeMap<usize, Closure>;
+
+/// The candidates of a search, and the proxy that judges them.
+pub(super) trait Judge {
+    type Error;
+
+    /// In how many ways the `candidate` can be closed. The first closes the least, and the last is always accepted.
+    fn ways_to_close(&self, candidate: usize) -> usize;
+
+    /// The result with only the first `included` candidates, of which `culprits` are closed.
+    fn judge(&mut self, included: usize, culprits: &Culprits) -> Result<TrialResult, Self::Error>;
 }
 
-impl Bisection {
-    pub(super) const fn is_running(&self) -> bool {
-        !self.candidates.is_empty()
-    }
-
-    /// The verdict on a NACK of the current step.
-    pub(super) fn on_nack(&mut self, suspects: Suspects) -> Option<NackVerdict> {
-        let Suspects {
-            mut unchanged,
-            has_changed,
-        } = suspects;
-        unchanged.retain(|suspect| !self.withheld.iter().any(|group| contains(group, suspect)));
-        if unchanged.is_empty() {
-            return None;
+/// The culprits among `count` candidates, which are rejected together with `error`. None if the cause is elsewhere. The
+/// `likely` ones only shorten the search.
+pub(super) fn find_culprits<J: Judge>(
+    judge: &mut J,
+    count: usize,
+    likely: &BTreeSet<usize>,
+    mut error: String,
+) -> Result<Culprits, J::Error> {
+    let mut cuts: BTreeSet<usize> = likely.iter().flat_map(|index| [*index, index + 1]).collect();
+    let mut culprits = Culprits::new();
+    let mut accepted = 0;
+    loop {
+        if accepted == count {
+            return Ok(Culprits::new());
         }
+        let (culprit, cause) = first_rejected(judge, accepted..count, &cuts, &culprits, error)?;
+        if culprit == 0 && judge.judge(0, &culprits)? != TrialResult::Accepted {
+            return Ok(Culprits::new());
+        }
+        close(judge, culprit, cause, &mut culprits)?;
 
-        let on_trial = self.on_trial.take();
-        let is_alone = unchanged.len() == 1 && !has_changed;
-        for suspect in &unchanged {
-            let failed_trial = on_trial
-                .as_ref()
-                .is_some_and(|tried| is_same(tried, suspect) && tried.refusal == suspect.refusal);
-            if is_alone || failed_trial {
-                return Some(NackVerdict::Quarantine(Box::new(suspect.clone())));
+        accepted = culprit + 1;
+        // Objects that share a bad Secret or Backend are often neighbors.
+        cuts.insert(accepted + 1);
+        match judge.judge(count, &culprits)? {
+            TrialResult::Accepted => return without_innocent(judge, count, culprits),
+            TrialResult::Rejected(next) => error = next,
+        }
+    }
+}
+
+/// The first candidate of `range` with which the list is rejected, and the error. The list is accepted up to the start
+/// of the range, and rejected with `error` up to its end. It is cut at `cuts` first.
+fn first_rejected<J: Judge>(
+    judge: &mut J,
+    mut range: std::ops::Range<usize>,
+    cuts: &BTreeSet<usize>,
+    culprits: &Culprits,
+    mut error: String,
+) -> Result<(usize, String), J::Error> {
+    while range.len() > 1 {
+        let inside: Vec<usize> = cuts.range(range.start + 1..range.end).copied().collect();
+        let middle = range.start + range.len() / 2;
+        let cut = inside.get(inside.len() / 2).copied().unwrap_or(middle);
+        match judge.judge(cut, culprits)? {
+            TrialResult::Accepted => range.start = cut,
+            TrialResult::Rejected(earlier) => {
+                range.end = cut;
+                error = earlier;
             }
         }
+    }
+    Ok((range.start, error))
+}
 
-        if unchanged.iter().any(|suspect| contains(&self.candidates, suspect)) {
-            unchanged.retain(|suspect| contains(&self.candidates, suspect));
-        } else {
-            self.candidates.extend_from_slice(&unchanged);
+/// Adds `culprit` to `culprits`, closed in the first way that is accepted.
+fn close<J: Judge>(judge: &mut J, culprit: usize, error: String, culprits: &mut Culprits) -> Result<(), J::Error> {
+    let ways = judge.ways_to_close(culprit);
+    for way in 0..ways {
+        let error = error.clone();
+        culprits.insert(culprit, Closure { way, error });
+        if way + 1 == ways || judge.judge(culprit + 1, culprits)? == TrialResult::Accepted {
+            break;
         }
-        let group = second_half(unchanged);
-        self.withheld.push(group.clone());
-        Some(NackVerdict::Withhold(group))
     }
+    Ok(())
+}
 
-    /// Goes on with the group that was withheld last. Without one, the search is over.
-    pub(super) fn end_step(&mut self, end: StepEnd) -> Option<NackVerdict> {
-        let Some(mut group) = self.withheld.pop() else {
-            *self = Self::default();
-            return None;
-        };
-        let is_trial = end == StepEnd::Acked && group.len() == 1;
-        self.on_trial = if is_trial { group.pop() } else { None };
-        Some(NackVerdict::Release)
+/// Drops the candidates that are only rejected without a later one, such as a patch that repairs them.
+fn without_innocent<J: Judge>(judge: &mut J, count: usize, mut culprits: Culprits) -> Result<Culprits, J::Error> {
+    let suspects: Vec<usize> = culprits.keys().copied().collect();
+    for suspect in suspects {
+        // Without any culprit, the list is known to be rejected.
+        if culprits.len() > 1
+            && let Some(closure) = culprits.remove(&suspect)
+            && judge.judge(count, &culprits)? != TrialResult::Accepted
+        {
+            culprits.insert(suspect, closure);
+        }
     }
-}
-
-/// Whether both are the same version of one object.
-fn is_same(one: &Suspect, other: &Suspect) -> bool {
-    one.kind == other.kind && one.key == other.key && one.spec == other.spec
-}
-
-fn contains(group: &[Suspect], suspect: &Suspect) -> bool {
-    group.iter().any(|member| is_same(member, suspect))
-}
-
-/// The half of the candidates to withhold until the others are ACKed. It excludes policies where possible, since their
-/// targets would fail closed meanwhile.
-fn second_half(mut suspects: Vec<Suspect>) -> Vec<Suspect> {
-    // Policies first.
-    suspects.sort_by_key(|suspect| !is_policy(suspect.kind));
-    let policies = suspects.iter().filter(|suspect| is_policy(suspect.kind)).count();
-    let is_mixed = policies > 0 && policies < suspects.len();
-    let first_half = if is_mixed { policies } else { suspects.len() / 2 };
-    suspects.split_off(first_half)
+    Ok(culprits)
 }
 
 #[cfg(test)]
 mod tests {
-    use gateway_api::kinds::ObjectKind;
-    use gateway_api::kubernetes::metadata::{AdmissionError, ObjectKey};
-    use serde_json::Value;
+    use std::convert::Infallible;
 
     use super::*;
 
-    fn routes(names: &[&str], error: &str) -> Vec<Suspect> {
-        let route = |name: &&str| Suspect {
-            ir_key: "shop/edge".into(),
-            kind: ObjectKind::HttpRoute,
-            key: ObjectKey::new("shop", name),
-            spec: Value::Null,
-            last_acked: None,
-            refusal: AdmissionError {
-                path: String::new(),
-                message: error.to_owned(),
-            },
-        };
-        names.iter().map(route).collect()
+    /// A proxy that rejects a selection if `rejects` says so, given whether a candidate is in it and open.
+    struct Model<F> {
+        rejects: F,
+        trials: usize,
     }
 
-    /// The suspects of a NACK, beside which another object has changed twice.
-    fn in_burst(names: &[&str], error: &str) -> Suspects {
-        Suspects {
-            unchanged: routes(names, error),
-            has_changed: true,
+    impl<F: Fn(&dyn Fn(usize) -> bool) -> bool> Judge for Model<F> {
+        type Error = Infallible;
+
+        fn ways_to_close(&self, _: usize) -> usize {
+            1
+        }
+
+        fn judge(&mut self, included: usize, culprits: &Culprits) -> Result<TrialResult, Infallible> {
+            self.trials += 1;
+            let is_open = |candidate: usize| candidate < included && !culprits.contains_key(&candidate);
+            Ok(if (self.rejects)(&is_open) {
+                TrialResult::Rejected("no".to_owned())
+            } else {
+                TrialResult::Accepted
+            })
+        }
+    }
+
+    /// The culprits, and the number of trials.
+    fn search(count: usize, likely: &[usize], rejects: impl Fn(&dyn Fn(usize) -> bool) -> bool) -> (Vec<usize>, usize) {
+        let mut model = Model { rejects, trials: 0 };
+        let likely = likely.iter().copied().collect();
+        let Ok(culprits) = find_culprits(&mut model, count, &likely, "no".to_owned());
+        (culprits.into_keys().collect(), model.trials)
+    }
+
+    #[test]
+    fn every_set_of_bad_candidates_is_found_whichever_are_likely() {
+        for bits in 1..64 {
+            let bad: Vec<usize> = (0..6).filter(|index| bits & (1 << index) != 0).collect();
+            for likely in [&[][..], &[0], &[2, 5]] {
+                let (found, _) = search(6, likely, |is_open| bad.iter().any(|index| is_open(*index)));
+                assert_eq!(found, bad);
+            }
         }
     }
 
     #[test]
-    fn bisection_stays_with_its_first_suspects_while_others_change() {
-        let withhold = |names| Some(NackVerdict::Withhold(routes(names, "no")));
-        let mut bisection = Bisection::default();
-        assert_eq!(bisection.on_nack(in_burst(&["bad", "b"], "no")), withhold(&["b"]));
-        assert_eq!(
-            bisection.on_nack(in_burst(&["a", "bad", "c"], "no")),
-            withhold(&["bad"])
-        );
-        assert_eq!(bisection.end_step(StepEnd::Acked), Some(NackVerdict::Release));
-        assert_eq!(
-            bisection.on_nack(in_burst(&["bad", "d"], "no")),
-            Some(NackVerdict::Quarantine(Box::new(routes(&["bad"], "no").remove(0))))
-        );
-        assert_eq!(bisection.end_step(StepEnd::Acked), Some(NackVerdict::Release));
-        assert_eq!(bisection.end_step(StepEnd::Acked), None);
-        assert!(!bisection.is_running());
+    fn likely_culprit_among_thousands_takes_three_trials() {
+        assert_eq!(search(5000, &[77], |is_open| is_open(77)), (vec![77], 3));
     }
 
     #[test]
-    fn last_suspect_is_not_quarantined_without_an_ack_or_for_another_error() {
-        for (end, error) in [(StepEnd::TimedOut, "no"), (StepEnd::Acked, "other")] {
-            let mut bisection = Bisection::default();
-            bisection.on_nack(in_burst(&["a"], "no"));
-            bisection.end_step(end);
-            assert_eq!(
-                bisection.on_nack(in_burst(&["a", "b"], error)),
-                Some(NackVerdict::Withhold(routes(&["a"], error)))
-            );
+    fn later_of_two_candidates_that_only_fail_together_is_blamed() {
+        assert_eq!(search(6, &[1], |is_open| is_open(1) && is_open(4)).0, [4]);
+    }
+
+    #[test]
+    fn candidate_that_a_later_one_repairs_is_not_blamed() {
+        let (found, _) = search(8, &[], |is_open| (is_open(1) && !is_open(7)) || is_open(3));
+        assert_eq!(found, [3]);
+    }
+
+    #[test]
+    fn rejection_without_any_candidate_blames_none() {
+        for count in [0, 1, 6] {
+            assert_eq!(search(count, &[0], |_| true).0, [0; 0]);
         }
     }
 }

@@ -7,7 +7,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use gateway_agent_controller::translation::PublishedTranslation;
 use gateway_agent_xds::ledger::{Ledger, RejectedResource};
-use gateway_envoy_process::nack::taken_address;
+use gateway_agent_xds::trial::TrialTarget;
 use gateway_resources::Resources;
 use gateway_xds::plain_name;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
@@ -20,13 +20,26 @@ const HISTORY_LENGTH: usize = 16;
 pub(super) struct NackedResource {
     pub(super) ir_key: Arc<str>,
     kind: ResourceType,
-    name: Arc<str>,
+    pub(super) name: Arc<str>,
     version: String,
     /// Envoy's error message.
-    pub(super) text: Arc<str>,
+    text: Arc<str>,
 }
 
+/// The IDs of the proxies that reject each resource.
+pub(super) type RejectingNodes = BTreeMap<NackedResource, Vec<Arc<str>>>;
+
 impl NackedResource {
+    /// The resource as the proxy `node` rejects it.
+    pub(super) fn target_at(&self, node: &Arc<str>) -> TrialTarget {
+        TrialTarget {
+            ir_key: Arc::clone(&self.ir_key),
+            node: Arc::clone(node),
+            kind: self.kind,
+            name: Arc::clone(&self.name),
+        }
+    }
+
     /// Whether `translation` gave the fleet exactly this version of the resource.
     fn is_in(&self, translation: &PastTranslation) -> bool {
         let resource = translation
@@ -48,8 +61,6 @@ struct PastTranslation {
     resources: Resources,
     /// What each fleet was served, without the content of route configurations.
     tables: BTreeMap<Arc<str>, Arc<XdsResources>>,
-    /// How many verdicts it followed.
-    step: u64,
     /// What proxies rejected of it, or of an earlier one without having accepted a replacement.
     nacked: BTreeSet<NackedResource>,
 }
@@ -59,17 +70,6 @@ impl PastTranslation {
     fn version(&self, ir_key: &str, kind: ResourceType) -> Option<String> {
         Some(self.tables.get(ir_key)?.of(kind).version_info())
     }
-}
-
-/// A NACK, with the objects before and after the change that caused it.
-pub(super) struct Rejection<'a> {
-    pub(super) resource: &'a NackedResource,
-    /// The objects from which proxies last accepted the resource, if they are known.
-    pub(super) accepted: Option<&'a Resources>,
-    /// The objects from which the rejected version was first made.
-    pub(super) rejected: &'a Resources,
-    /// Whether the latest translation has the rejected version.
-    pub(super) is_latest: bool,
 }
 
 /// The latest translations.
@@ -89,7 +89,7 @@ impl History {
             loaded,
             at,
             trace: _,
-            verdicts,
+            verdicts: _,
         } = translated;
         if self.latest_at.replace(*at) == Some(*at) {
             return false;
@@ -100,7 +100,6 @@ impl History {
             self.translations.push_back(PastTranslation {
                 resources: Resources::clone(earlier),
                 tables: BTreeMap::new(),
-                step: 0,
                 nacked: BTreeSet::new(),
             });
         }
@@ -118,14 +117,13 @@ impl History {
         self.translations.push_back(PastTranslation {
             resources: outcome.resources.clone(),
             tables,
-            step: *verdicts,
             nacked: BTreeSet::new(),
         });
         true
     }
 
     /// Notes each of the current NACKs on the translation that it answers, and on all later ones.
-    pub(super) fn record_nacks(&mut self, nacked: &BTreeSet<NackedResource>) {
+    pub(super) fn record_nacks<'n>(&mut self, nacked: impl Iterator<Item = &'n NackedResource>) {
         for resource in nacked {
             let answered = self.translations.iter().rposition(|past| resource.is_in(past));
             for translation in self.translations.iter_mut().skip(answered.unwrap_or(usize::MAX)) {
@@ -144,29 +142,26 @@ impl History {
         }
     }
 
-    /// The change that `resource` was rejected for; `None` unless a translation of `step` has the rejected version.
-    pub(super) fn rejection<'a>(
-        &'a self,
-        resource: &'a NackedResource,
-        step: u64,
-        ledger: &Ledger,
-    ) -> Option<Rejection<'a>> {
-        let last_with = self
-            .translations
-            .iter()
-            .rposition(|past| past.step == step && resource.is_in(past))?;
+    /// Whether a translation has the rejected version.
+    pub(super) fn has(&self, resource: &NackedResource) -> bool {
+        self.translations.iter().any(|past| resource.is_in(past))
+    }
+
+    /// Whether the latest translation has the rejected version.
+    pub(super) fn is_latest(&self, resource: &NackedResource) -> bool {
+        self.translations.back().is_some_and(|latest| resource.is_in(latest))
+    }
+
+    /// The objects from which proxies last accepted `resource`, if they are known.
+    pub(super) fn accepted(&self, resource: &NackedResource, ledger: &Ledger) -> Option<&Resources> {
+        let last_with = self.translations.iter().rposition(|past| resource.is_in(past))?;
         // A rejected version may be served more than once: consider only its latest unbroken run.
         let mut earlier = self.translations.iter().take(last_with);
         let last_without = earlier.rposition(|past| !resource.is_in(past));
         let first_with = last_without.map_or(0, |index| index + 1);
 
-        let accepted = self.last_accepted(first_with, &acked_versions(ledger, resource), resource);
-        Some(Rejection {
-            resource,
-            accepted: accepted.map(|past| &past.resources),
-            rejected: &self.translations.get(first_with)?.resources,
-            is_latest: last_with + 1 == self.translations.len(),
-        })
+        let accepted = self.last_accepted(first_with, &acked_versions(ledger, resource), resource)?;
+        Some(&accepted.resources)
     }
 
     /// The last translation before index `end` that has one of the `acked` versions of the resource's type. New proxies
@@ -196,27 +191,6 @@ impl History {
             }
         }
         before_any_nack
-    }
-
-    /// Whether every connected proxy has ACKed, for each type, the version of a translation of `step`.
-    pub(super) fn is_acked(&self, step: u64, ledger: &Ledger) -> bool {
-        for node in ledger.read() {
-            for (kind, delivery) in &node.types {
-                let of_step = self.translations.iter().filter(|past| past.step == step);
-                let served: Vec<String> = of_step
-                    .filter_map(|past| past.version(&node.node.ir_key, *kind))
-                    .collect();
-                if served.is_empty() {
-                    continue;
-                }
-                let acked = delivery.acknowledged.as_ref();
-                let has_served = acked.is_some_and(|acked| served.contains(&acked.version));
-                if delivery.rejected.is_some() || (delivery.subscribed > 0 && !has_served) {
-                    return false;
-                }
-            }
-        }
-        true
     }
 
     /// Shortens a long history to the recent translations, and those that proxies have or are applying. In a burst, a
@@ -263,25 +237,23 @@ fn without_routes(table: &XdsResources) -> XdsResources {
     small
 }
 
-/// The resources that proxies currently reject, except for an address already in use, which is no object's fault.
-pub(super) fn nacked_resources(ledger: &Ledger) -> BTreeSet<NackedResource> {
-    let mut found = BTreeSet::new();
+/// The resources that proxies currently reject.
+pub(super) fn nacked_resources(ledger: &Ledger) -> RejectingNodes {
+    let mut found = RejectingNodes::new();
     for node in ledger.read() {
         for (kind, delivery) in &node.types {
             let Some(rejection) = &delivery.rejected else {
                 continue;
             };
             for RejectedResource { name, text, version } in &rejection.resources {
-                if taken_address(text).is_some() {
-                    continue;
-                }
-                found.insert(NackedResource {
+                let resource = NackedResource {
                     ir_key: Arc::clone(&node.node.ir_key),
                     kind: *kind,
                     name: Arc::clone(name),
                     version: version.clone(),
                     text: Arc::clone(text),
-                });
+                };
+                found.entry(resource).or_default().push(Arc::clone(&node.node.id));
             }
         }
     }
@@ -344,7 +316,6 @@ mod tests {
             history.translations.push_back(PastTranslation {
                 resources: Resources::default(),
                 tables: BTreeMap::from([(Arc::clone(&ir_key), table(number))]),
-                step: 0,
                 nacked: BTreeSet::new(),
             });
             history.prune(&ledger);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use gateway_agent_controller::translation::PublishedTranslation;
 use gateway_agent_xds::ledger::NodeDelivery;
 use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::gateway_api::gateway::Gateway;
@@ -13,10 +14,7 @@ use gateway_api::raw_object::{RawId, split_extension_key};
 use gateway_api::status::live::LiveFleets;
 use gateway_evidence::live::RateLimitFacts;
 use gateway_pipeline::PipelineOutput;
-use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::provenance::configures_global_rate_limit;
-use gateway_reports::facts::sources::Sources;
-use gateway_reports::layers::nack::culprit;
 use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::status::places::PolicyAncestors;
 use gateway_translate::status::unenforced::unenforced_policies;
@@ -45,6 +43,13 @@ pub(super) enum EventCause {
         /// The resource; `None` when Envoy didn't name one.
         resource: Option<Arc<str>>,
         /// Envoy's error message.
+        text: Arc<str>,
+    },
+    /// An object is quarantined.
+    Quarantined {
+        kind: ObjectKind,
+        key: ObjectKey,
+        /// The reason, with Envoy's error message.
         text: Arc<str>,
     },
     /// The newer configuration isn't served at all.
@@ -155,6 +160,25 @@ pub(super) fn held_back_fleets(outcome: &PipelineOutput) -> impl Iterator<Item =
     })
 }
 
+/// The objects that are marked as rejected by Envoy. Only the leader reports them.
+pub(super) fn quarantined_objects(translated: &PublishedTranslation) -> BTreeSet<EventCause> {
+    let written = &translated.loaded.resources;
+    let served = &translated.outcome.resources;
+    let mut problems = BTreeSet::new();
+    for (kind, key) in written.changed_objects(served).chain(written.changed_policies(served)) {
+        if let Some(metadata) = served.metadata(kind.names().kind, key)
+            && let Some(rejection) = &metadata.refused
+        {
+            problems.insert(EventCause::Quarantined {
+                kind,
+                key: key.clone(),
+                text: rejection.message.as_str().into(),
+            });
+        }
+    }
+    problems
+}
+
 /// An Event to emit on one object.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct PendingEvent {
@@ -197,7 +221,7 @@ impl EventCause {
 
     const fn reason(&self) -> &'static str {
         match self {
-            Self::Rejected { .. } => "ConfigurationRejected",
+            Self::Rejected { .. } | Self::Quarantined { .. } => "ConfigurationRejected",
             Self::HeldBack { .. } => "ConfigurationHeldBack",
             Self::NotEnforced { .. } => "NotEnforced",
             Self::Rollout { is_stuck: true, .. } => "ProxyRolloutStuck",
@@ -219,6 +243,9 @@ impl EventCause {
                 };
                 format!("The Envoy proxies of {ir_key} rejected {what} and keep their previous configuration: {text}")
             }
+            Self::Quarantined { text, .. } => {
+                format!("The object is quarantined until it changes, because it was {text}")
+            }
             Self::HeldBack { text, .. } => {
                 format!(
                     "The new configuration can't be served; proxies that have a previous configuration keep it: {text}"
@@ -229,14 +256,18 @@ impl EventCause {
         }
     }
 
-    /// The objects that it is reported on: the one that caused it, if that can be proven, else the fleet's Gateways.
+    /// The objects that it is reported on: the one that caused it, if that is known, else the fleet's Gateways.
     fn objects(&self, outcome: &PipelineOutput) -> Vec<ObjectReference> {
         match self {
-            Self::Rejected { ir_key, text, .. } => match quoted_object(outcome, ir_key, text) {
-                Some(object) => vec![object],
-                None => gateways(outcome, ir_key),
-            },
-            Self::HeldBack { ir_key, .. } => gateways(outcome, ir_key),
+            Self::Rejected { ir_key, .. } | Self::HeldBack { ir_key, .. } => gateways(outcome, ir_key),
+            Self::Quarantined { kind, key, text: _ } => {
+                let metadata = outcome.resources.metadata(kind.names().kind, key);
+                vec![reference(
+                    kind.names(),
+                    key,
+                    metadata.and_then(|metadata| metadata.uid.as_deref()),
+                )]
+            }
             Self::NotEnforced { object, .. } => vec![policy_reference(outcome, object)],
             Self::Rollout { ir_key, .. } => {
                 let mut objects = gateways(outcome, ir_key);
@@ -263,20 +294,6 @@ fn policy_reference(outcome: &PipelineOutput, id: &RawId) -> ObjectReference {
         regarding.name = Some(name.to_owned());
     }
     regarding
-}
-
-/// The object that Envoy's error message is proven to quote.
-fn quoted_object(outcome: &PipelineOutput, ir_key: &str, text: &str) -> Option<ObjectReference> {
-    let sources = Sources::default();
-    let context = ExplainContext::new(outcome, &sources, None);
-    let culprit = culprit(&context, ir_key, text).filter(|culprit| culprit.proven)?;
-    let kind = ObjectKind::named(&culprit.object.kind)?.names();
-    let key = ObjectKey::new(&culprit.object.namespace, &culprit.object.name);
-    let uid = outcome
-        .resources
-        .metadata(kind.kind, &key)
-        .and_then(|metadata| metadata.uid.as_deref());
-    Some(reference(kind, &key, uid))
 }
 
 /// The EnvoyProxy of a fleet: that of its Gateway, or else of its class.

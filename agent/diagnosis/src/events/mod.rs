@@ -129,6 +129,7 @@ impl LeaderChecks {
     async fn problems(&mut self, translated: &Arc<PublishedTranslation>) -> BTreeSet<EventCause> {
         let mut problems = self.policy_problems(translated).await;
         problems.extend(causes::held_back_fleets(&translated.outcome));
+        problems.extend(causes::quarantined_objects(translated));
 
         self.check_rate_limit_service().await;
         if let Some(facts) = &self.disconnected_service {

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use envoy_types::pb::envoy::service::discovery::v3::DeltaDiscoveryRequest;
 use gateway_xds::table::{Resource, ResourceType};
 
+use super::preload;
 use super::slots::version::content_version;
 use crate::protocol::stream::{ProxyReply, TypeState, XdsStream};
 
@@ -56,9 +57,13 @@ pub fn on_request(
             stream.slots.note_reported_routes(&request.initial_resource_versions);
         }
     }
+    if is_first && kind == ResourceType::Listener {
+        stream.note_reported_listeners(&request.initial_resource_versions);
+    }
 
     stream.apply_subscription_change(kind, change);
     if is_first {
+        stream.note_reported_renewals(kind, request);
         stream.catch_up(kind);
     }
 
@@ -73,7 +78,7 @@ pub fn on_request(
 fn note_initial_versions(state: &mut TypeState, request: &DeltaDiscoveryRequest) {
     state.has_new_initial_versions = true;
     for (name, version) in &request.initial_resource_versions {
-        if state.subscription.wants(name) {
+        if state.subscription.wants(name) && name != preload::NAME {
             state.known.insert(Arc::new(held_by_client(name, version)));
         }
     }

@@ -15,13 +15,13 @@ use gateway_xds::{HASH_MARK, usual_name};
 use crate::cache::Snapshot;
 use crate::protocol::hold::{Hold, HoldReason};
 use crate::protocol::references::may_mention;
-use crate::protocol::stream::{RESUME_PAUSE, XdsStream};
+use crate::protocol::stream::{RESUME_PAUSE, SentChange, XdsStream};
 
 /// How many unready clusters are searched for one by one, before all references of a resource are collected.
 const SEARCHES: usize = 16;
 
 /// How long a busy proxy may take to ask for clusters or their endpoints. Until it has, routes to them can only fail.
-const BUSY_LIMIT: Duration = Duration::from_mins(2);
+pub(super) const BUSY_LIMIT: Duration = Duration::from_mins(2);
 
 /// The waits that apply to one type right now. The default holds nothing.
 #[derive(Default)]
@@ -38,8 +38,8 @@ pub(super) struct PushGate {
     outdated_routes: BTreeMap<Arc<str>, Hold>,
     /// The route configurations that the proxy has, where a listener may need another one.
     routes: Option<ResourcesOfType>,
-    /// The route configurations whose filters aren't in their slots yet.
-    unfilled_slots: BTreeMap<Arc<str>, Hold>,
+    /// By name: the route configurations whose filters aren't in their slots yet, or the listeners that aren't preloaded.
+    unprepared: BTreeMap<Arc<str>, Hold>,
 }
 
 impl XdsStream {
@@ -55,20 +55,38 @@ impl XdsStream {
         };
         if matches!(kind, ResourceType::Listener | ResourceType::Route) {
             gate.unready = self.unready_clusters(snapshot, now);
+            gate.updates = self.wait_for_new_resources(now);
             if !self.types.contains_key(&ResourceType::Cluster) {
                 // Envoy doesn't ask for clusters while one is warming.
                 gate.unreported_clusters = self.after_reconnect(BUSY_LIMIT, now);
             }
         }
         if kind == ResourceType::Route {
-            gate.unfilled_slots.clone_from(&self.slots.holds);
+            gate.unprepared.clone_from(&self.slots.holds);
         }
         if kind == ResourceType::Listener {
-            gate.updates = self.wait_for_metadata(now);
+            gate.updates = self.wait_for_metadata(now).or(gate.updates);
+            gate.unprepared = self.wait_for_preload(snapshot);
             gate.outdated_routes = self.outdated_routes(snapshot, now);
             gate.routes = self.types.get(&ResourceType::Route).map(|state| state.known.clone());
         }
         gate
+    }
+
+    /// A hold until the proxy has replied to the first versions of endpoints and secrets. If it rejects one of them, it
+    /// stops waiting for all the others: it acknowledges their clusters without them, until they are resent.
+    fn wait_for_new_resources(&self, now: Instant) -> Option<Hold> {
+        for kind in [ResourceType::Endpoints, ResourceType::Secret] {
+            let Some(state) = self.types.get(&kind) else { continue };
+            for flight in &state.in_flight {
+                let until = flight.sent_at + self.options.hold_limit;
+                if now < until && flight.items.iter().any(SentChange::is_first_try) {
+                    let because = HoldReason::NewResourcesNotAcknowledged(kind);
+                    return Some(Hold::on_update(because, Some(until)));
+                }
+            }
+        }
+        None
     }
 
     /// A hold for the time `limit` after the proxy has reconnected.
@@ -77,8 +95,8 @@ impl XdsStream {
         (now < until).then_some(Hold::on_update(HoldReason::JustReconnected, Some(until)))
     }
 
-    /// The route configurations that a listener must not return to yet. A draining listener keeps its routes in the
-    /// proxy, and a new listener that names them serves them at once, however old they are.
+    /// The route configurations that a listener must not begin to use yet. The preload listener or a draining one has
+    /// requested them, and a new listener that names them serves them at once, however old or incomplete they are.
     fn outdated_routes(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, Hold> {
         let mut outdated = BTreeMap::new();
         for wanted in snapshot.table.of(ResourceType::Route).iter() {
@@ -108,7 +126,7 @@ impl XdsStream {
         }
         let mut flights = routes.in_flight.iter();
         let flight = flights.rfind(|flight| flight.items.iter().any(|item| item.name == wanted.name))?;
-        let until = flight.sent_at + self.options.hold_limit;
+        let until = flight.sent_at + BUSY_LIMIT;
         (now < until).then_some(Hold::on_update(because, Some(until)))
     }
 
@@ -183,7 +201,7 @@ impl PushGate {
         resource: &Resource,
         older: Option<&Arc<Resource>>,
     ) -> Option<Hold> {
-        if let Some(hold) = self.updates.as_ref().or(self.unfilled_slots.get(&resource.name)) {
+        if let Some(hold) = self.updates.as_ref().or(self.unprepared.get(&resource.name)) {
             return Some(hold.clone());
         }
         if let Some(hold) = &self.unreported_clusters

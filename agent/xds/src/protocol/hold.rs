@@ -45,8 +45,12 @@ pub enum HoldReason {
     ClusterNotAcknowledged(Arc<str>),
     /// It uses a cluster that was rejected and doesn't exist in the proxy.
     ClusterRejected(Arc<str>),
-    /// The listener returns to a route configuration of which the proxy has an older version.
+    /// The proxy hasn't accepted this version of the listener's new route configuration.
     RoutesNotAcknowledged(Arc<str>),
+    /// The proxy hasn't requested the listener's new routes or secrets yet.
+    NotPreloaded,
+    /// The proxy hasn't replied to new resources of this type, which a new cluster or filter chain may need.
+    NewResourcesNotAcknowledged(ResourceType),
     /// The proxy has just reconnected and hasn't reported all its resources yet.
     JustReconnected,
     /// A removal of listeners goes out together with additions, which are waiting.
@@ -68,6 +72,10 @@ impl fmt::Display for HoldReason {
                 write!(f, "route configuration {} is not acknowledged yet", plain_name(name))
             }
             Self::FilterNotAcknowledged(name) => write!(f, "filter {name} is not acknowledged yet"),
+            Self::NotPreloaded => f.write_str("the proxy hasn't loaded its routes and secrets yet"),
+            Self::NewResourcesNotAcknowledged(kind) => {
+                write!(f, "the new {} resources are not acknowledged yet", kind.label())
+            }
             Self::JustReconnected => f.write_str("the proxy reconnected a moment ago"),
             Self::AddressInUse(name) => write!(f, "listener {name} still has its address"),
             Self::MetadataNotAcknowledged(kind) => {

@@ -6,6 +6,7 @@ mod gate;
 pub mod hold;
 pub(crate) mod metadata;
 mod names;
+pub(crate) mod preload;
 pub mod push;
 pub mod references;
 pub mod rejection;

@@ -11,6 +11,7 @@ use crate::protocol::addresses::{AddressConflicts, address_conflicts};
 use crate::protocol::gate::PushGate;
 use crate::protocol::hold::{Hold, HoldReason};
 use crate::protocol::references::mentioned;
+use crate::protocol::rejection::secrets::with_new_hash;
 use crate::protocol::stream::{InFlightResponse, RetentionPhase, SentChange, TypeState, XdsStream, XdsVariant};
 
 /// A response to send.
@@ -26,7 +27,7 @@ pub struct Push {
     pub resources: Vec<Arc<Resource>>,
     /// Names to remove (Delta only).
     pub removals: Vec<Arc<str>>,
-    /// What follows the versions of route configurations: the slots that each names.
+    /// What follows the versions of route configurations: the slots that each names. A listener may have its renewals.
     pub version_suffixes: BTreeMap<Arc<str>, String>,
 }
 
@@ -53,6 +54,9 @@ impl XdsStream {
             for kind in ResourceType::ALL {
                 if kind == ResourceType::Route {
                     self.fill_slots(now);
+                    if self.renew_full_slots() {
+                        return self.poll(now);
+                    }
                 }
                 if let Some(push) = self.push(kind, now) {
                     return Some(push);
@@ -132,6 +136,34 @@ impl XdsStream {
         push
     }
 
+    /// A response that sets or removes the listener or cluster `name`, which no snapshot has. It isn't recorded, so its
+    /// reply is [stale](super::stream::ProxyReply::Stale). `None` if it has to wait.
+    pub(crate) fn extra_push(&mut self, kind: ResourceType, name: &str, resource: Option<Resource>) -> Option<Push> {
+        let state = self.types.get(&kind)?;
+        let mut resources = Vec::new();
+        let mut removals = Vec::new();
+        match self.options.variant {
+            XdsVariant::Delta if resource.is_none() => removals.push(Arc::from(name)),
+            XdsVariant::Delta => {}
+            // The response must list all that the proxy has, and its reply must not settle an earlier one.
+            XdsVariant::Sotw if state.owes_response || state.resumes.is_some() || !state.in_flight.is_empty() => {
+                return None;
+            }
+            XdsVariant::Sotw => resources.extend(state.known.iter().cloned()),
+        }
+        resources.extend(resource.map(Arc::new));
+
+        self.responses = self.responses.saturating_add(1);
+        Some(Push {
+            kind,
+            nonce: self.responses.to_string(),
+            version_info: state.known.version_info(),
+            resources,
+            removals,
+            version_suffixes: BTreeMap::new(),
+        })
+    }
+
     /// Records `changes` as in flight and builds the response. In Delta, it has the version of `table`.
     fn commit(
         &mut self,
@@ -142,6 +174,7 @@ impl XdsStream {
     ) -> Option<Push> {
         let is_delta = self.options.variant == XdsVariant::Delta;
         let carries_all_resources = !is_delta && kind.is_wildcard_by_default();
+        let needs_new_hashes = kind == ResourceType::Secret && self.may_have_rejected_secret();
         let state = self.types.get_mut(&kind)?;
 
         let items = state.apply_changes(&changes);
@@ -179,11 +212,18 @@ impl XdsStream {
                 self.startup.adapt(cluster);
             }
         }
+        if needs_new_hashes {
+            for secret in &mut push.resources {
+                *secret = Arc::new(with_new_hash(secret));
+            }
+        }
         let secret_users: Vec<_> = items.iter().filter_map(|item| replaces_unknown(kind, item)).collect();
 
         state.record_in_flight(&push, items, now);
         if kind == ResourceType::Route {
             push.version_suffixes = self.bind_routes(&mut push.resources);
+        } else if kind == ResourceType::Listener {
+            push.version_suffixes = self.renewal_suffixes(&push.resources);
         }
         self.send_again(ResourceType::Endpoints, &warming_clusters);
         self.send_again(ResourceType::Secret, &secret_users);

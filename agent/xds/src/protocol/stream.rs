@@ -15,6 +15,7 @@ use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResourceCha
 use super::slots::state::ProxySlots;
 use crate::cache::{Names, Snapshot};
 use crate::protocol::hold::Hold;
+use crate::protocol::preload::Preload;
 use crate::protocol::rejection::{self, ParsedNack};
 use crate::protocol::startup::Startup;
 use crate::protocol::subscription::{Subscription, SubscriptionChange};
@@ -154,6 +155,13 @@ pub(super) struct SentChange {
     pub(super) rejections: u32,
 }
 
+impl SentChange {
+    /// Whether it sends a resource that the proxy has neither had nor rejected.
+    pub(super) const fn is_first_try(&self) -> bool {
+        self.before.is_none() && self.after.is_some() && self.rejections == 0
+    }
+}
+
 /// Resources from a response whose NACK named none of them. They are resent separately, in halves, until the rejected
 /// one is found.
 #[derive(Clone, Debug)]
@@ -187,6 +195,8 @@ pub(super) struct TypeState {
     pub(super) last_nonce: String,
     /// Whether `known` has versions from an earlier stream that weren't examined for metadata yet.
     pub(super) has_new_initial_versions: bool,
+    /// Whether the proxy has rejected a response, and may have [stored](super::rejection::secrets) it all the same.
+    pub(super) has_stored_rejected: bool,
 }
 
 /// The fleet's first reader of metadata has appeared, and the proxy may lack the metadata.
@@ -266,6 +276,9 @@ pub struct XdsStream {
     /// Whether the proxy gets listeners with filter slots, if its fleet has them.
     pub supports_slots: bool,
     pub(super) slots: ProxySlots,
+    /// Whether the proxy is an Envoy that can get the [preload listener](super::preload).
+    pub(crate) supports_preload: bool,
+    pub(super) preload: Preload,
 }
 
 impl XdsStream {
@@ -285,6 +298,8 @@ impl XdsStream {
             retention: ClusterRetention::default(),
             supports_slots: false,
             slots: ProxySlots::default(),
+            supports_preload: false,
+            preload: Preload::default(),
             startup: if options.ordered {
                 Startup::Loading
             } else {
@@ -310,6 +325,7 @@ impl XdsStream {
         if !self.supports_slots && snapshot.table.slot_inputs().is_some() {
             snapshot = snapshot.variant(Arc::new(snapshot.table.without_slots()));
         }
+        snapshot = self.with_renewed_slots(snapshot);
         for (kind, state) in &mut self.types {
             let newer = snapshot.table.of(*kind);
             state.subscription.rebase(newer);
@@ -331,6 +347,7 @@ impl XdsStream {
             self.retention.deadline,
             self.retention.next_gauge_refresh,
             self.slots.deadline,
+            self.preload.deadline,
         ];
         deadlines.chain(others.into_iter().flatten()).min()
     }
@@ -451,15 +468,13 @@ impl XdsStream {
         let Some(state) = self.types.get_mut(&kind) else {
             return ProxyReply::Stale { kind };
         };
-        let Some(flight) = state.take_answered(nonce, variant) else {
+        let Some(mut flight) = state.take_answered(nonce, variant) else {
             return ProxyReply::Stale { kind };
         };
 
         match error {
             None => {
-                if matches!(kind, ResourceType::Listener | ResourceType::Cluster) {
-                    self.offer_secrets_again();
-                }
+                self.retry_after_ack(kind, &flight.items);
                 ProxyReply::Accepted {
                     kind,
                     version: flight.version,
@@ -467,6 +482,9 @@ impl XdsStream {
             }
             Some(text) => {
                 let version = flight.version.clone();
+                if kind == ResourceType::Secret {
+                    state.note_stored_secrets(&mut flight.items);
+                }
                 let guilty = state.reject(flight, text, now);
                 ProxyReply::Rejected {
                     kind,
@@ -475,18 +493,6 @@ impl XdsStream {
                     guilty,
                 }
             }
-        }
-    }
-
-    /// Retries rejected secrets. Envoy validates a secret together with the TLS settings that use it, and those may
-    /// have just changed.
-    fn offer_secrets_again(&mut self) {
-        let Some(secrets) = self.types.get_mut(&ResourceType::Secret) else {
-            return;
-        };
-        for (name, rejected) in &mut secrets.rejected {
-            rejected.retry = ResendPolicy::Due;
-            secrets.dirty.insert(Arc::clone(name));
         }
     }
 }

@@ -6,6 +6,7 @@ mod metadata;
 mod model;
 mod ordering;
 mod pace;
+mod preload;
 mod rate_limit_wait;
 mod retention;
 mod sotw;

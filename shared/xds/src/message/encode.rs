@@ -179,9 +179,18 @@ impl EncodedField {
 }
 
 /// The contents of the fields of `message` with this `number`.
-pub(crate) fn contents(message: &[u8], number: u32) -> impl Iterator<Item = &[u8]> {
+pub fn contents(message: &[u8], number: u32) -> impl Iterator<Item = &[u8]> {
     let numbered = fields(message).filter(move |field| field.number == number);
     numbered.filter_map(|field| field.content_in(message))
+}
+
+/// A copy of `message` without the fields that have one of these `numbers`.
+pub fn without_fields(message: &[u8], numbers: &[u32]) -> Vec<u8> {
+    let mut copy = Vec::new();
+    for field in fields(message).filter(|field| !numbers.contains(&field.number)) {
+        copy.extend_from_slice(message.get(field.whole).unwrap_or_default());
+    }
+    copy
 }
 
 /// The fields of an encoded message, one after the other.

@@ -1,5 +1,7 @@
 //! Parses a rejection (NACK): which of the response's resources Envoy names, and whether it applied the others.
 
+pub(super) mod secrets;
+
 use std::sync::Arc;
 
 use gateway_envoy_process::nack::taken_address;

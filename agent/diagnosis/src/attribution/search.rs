@@ -1,0 +1,221 @@
+//! One search: translates selections of a fleet's objects, and lets a proxy judge the rejected resource of each.
+
+use std::sync::Arc;
+
+use gateway_agent_controller::translation::quarantine::{QuarantinedObject, references_hash, spec_of};
+use gateway_agent_controller::translation::{PublishedTranslation, SharedCache};
+use gateway_agent_xds::ledger::Ledger;
+use gateway_agent_xds::trial::{NoReply, TrialResult, TrialTarget, Trials};
+use gateway_api::any_object::AnyObject;
+use gateway_api::extension_server::{HookResponse, HookResponses};
+use gateway_api::kubernetes::metadata::AdmissionError;
+use gateway_pipeline::{self as pipeline, PipelineOutput};
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::Sources;
+use gateway_reports::layers::nack::culprit;
+use gateway_resources::Resources;
+use gateway_xds::table::XdsResources;
+
+use super::bisection::{Closure, Culprits, Judge, find_culprits};
+use super::candidates::{Candidate, changed_since, find_candidates};
+
+/// What a search starts from.
+pub(super) struct Search {
+    pub(super) target: TrialTarget,
+    /// The objects from which proxies last accepted the resource, if they are known.
+    pub(super) accepted: Option<Resources>,
+    /// The latest translation, which may be newer than the rejected one.
+    pub(super) translated: Arc<PublishedTranslation>,
+    pub(super) cache: SharedCache,
+    pub(super) ledger: Ledger,
+}
+
+/// How a search ended.
+#[derive(Debug)]
+pub(super) enum SearchResult {
+    Culprits(Vec<QuarantinedObject>),
+    /// The cause has been corrected, or a trial doesn't show it, as with a port that is in use.
+    NotReproduced,
+    /// The proxy rejects the resource whichever objects are closed.
+    Unexplained,
+    NoReply,
+}
+
+/// Why a selection of objects has no result.
+enum NoResult {
+    NoReply,
+    /// The fleet has no valid snapshot with them.
+    NoSnapshot,
+}
+
+impl From<NoReply> for NoResult {
+    fn from(NoReply: NoReply) -> Self {
+        Self::NoReply
+    }
+}
+
+/// Judges selections of `candidates`.
+struct Selections<'s> {
+    outcome: &'s PipelineOutput,
+    ir_key: &'s str,
+    cache: pipeline::Cache,
+    trials: Trials,
+    candidates: Vec<Candidate>,
+}
+
+impl Search {
+    /// Runs the search on this thread.
+    pub(super) fn run(self) -> SearchResult {
+        match self.find() {
+            Ok(result) => result,
+            Err(NoResult::NoReply) => SearchResult::NoReply,
+            Err(NoResult::NoSnapshot) => SearchResult::Unexplained,
+        }
+    }
+
+    fn find(&self) -> Result<SearchResult, NoResult> {
+        let outcome = &*self.translated.outcome;
+        let Some(snapshot) = outcome.snapshots.get(&self.target.ir_key) else {
+            return Ok(SearchResult::NotReproduced);
+        };
+        let mut selections = Selections {
+            outcome,
+            ir_key: &self.target.ir_key,
+            cache: self.cache.copy(),
+            trials: Trials::new(self.ledger.clone(), self.target.clone(), &snapshot.wire),
+            candidates: Vec::new(),
+        };
+        let TrialResult::Rejected(error) = selections.judge(0, &Culprits::new())? else {
+            return Ok(SearchResult::NotReproduced);
+        };
+
+        let sources = Sources::default();
+        let context = ExplainContext::new(outcome, &sources, None);
+        selections.candidates = find_candidates(&self.target, &self.translated, &context, self.accepted.as_ref());
+        let culprits = match self.bisect(&mut selections, error.clone()) {
+            // The fleet didn't exist with the previous settings.
+            Err(NoResult::NoSnapshot) => {
+                selections.candidates.retain(|candidate| candidate.previous.is_none());
+                self.bisect(&mut selections, error)?
+            }
+            result => result?,
+        };
+
+        let mut quarantined = Vec::new();
+        for (index, candidate) in selections.candidates.iter().enumerate() {
+            if let Some(closure) = culprits.get(&index) {
+                quarantined.extend(self.quarantine_entry(candidate, closure, &context));
+            }
+        }
+        Ok(if quarantined.is_empty() {
+            SearchResult::Unexplained
+        } else {
+            SearchResult::Culprits(quarantined)
+        })
+    }
+
+    fn bisect(&self, selections: &mut Selections<'_>, error: String) -> Result<Culprits, NoResult> {
+        let likely = self
+            .accepted
+            .as_ref()
+            .map(|accepted| changed_since(accepted, &selections.candidates));
+        let count = selections.candidates.len();
+        find_culprits(selections, count, &likely.unwrap_or_default(), error)
+    }
+
+    fn quarantine_entry(
+        &self,
+        candidate: &Candidate,
+        closure: &Closure,
+        context: &ExplainContext<'_>,
+    ) -> Option<QuarantinedObject> {
+        let Candidate { object, previous } = candidate;
+        let ir_key = &self.target.ir_key;
+        let mut refusal = refusal(candidate, closure);
+
+        // Envoy's message may show the field. It must not close more or less than the trial did.
+        if let Some(quoted) = culprit(context, ir_key, &closure.error)
+            && quoted.object.kind == object.kind()
+            && quoted.object.object_key() == object.key()
+            && let Some(path) = quoted.path
+        {
+            let is_in_rule = refusal.path.starts_with("spec.rules[") && path.starts_with(&refusal.path);
+            let closes_the_same = is_in_rule && path.contains(".matches") == refusal.path.contains(".matches");
+            if closes_the_same || matches!(object, AnyObject::Raw(_)) {
+                refusal.path = path;
+            }
+        }
+
+        Some(QuarantinedObject {
+            ir_key: Arc::clone(ir_key),
+            kind: object.row(),
+            key: object.key(),
+            spec: spec_of(object)?,
+            references: Some(references_hash(object, ir_key, &self.translated.loaded.resources)),
+            last_acked: previous.clone(),
+            refusal,
+        })
+    }
+}
+
+impl Judge for Selections<'_> {
+    type Error = NoResult;
+
+    fn ways_to_close(&self, candidate: usize) -> usize {
+        let candidate = self.candidates.get(candidate);
+        candidate.map_or(1, |candidate| candidate.ways_to_close().len())
+    }
+
+    fn judge(&mut self, included: usize, culprits: &Culprits) -> Result<TrialResult, NoResult> {
+        let mut resources = self.outcome.resources.clone();
+        for (index, candidate) in self.candidates.iter().enumerate() {
+            let closure = culprits.get(&index);
+            if index < included && closure.is_none() {
+                continue;
+            }
+            match (&candidate.previous, closure) {
+                (Some(previous), _) => resources.insert(previous.clone()),
+                (None, Some(closure)) => {
+                    resources.insert(candidate.object.clone().with_rejection(refusal(candidate, closure)));
+                }
+                // A closed policy would hide the mistakes of the Routes that it covers.
+                (None, None) => resources.remove(&candidate.object),
+            }
+        }
+        let table = self.translate(resources)?;
+        Ok(self.trials.judge(&table)?)
+    }
+}
+
+impl Selections<'_> {
+    /// What the fleet's proxies would get for `resources`, if no extension server changed anything.
+    fn translate(&self, mut resources: Resources) -> Result<Arc<XdsResources>, NoResult> {
+        let unchanged = Arc::new(HookResponse::Given(Vec::new().into()));
+        let mut responses = HookResponses::new();
+        let mut cache = self.cache.clone();
+        loop {
+            resources.set_hook_responses(Arc::new(responses.clone()));
+            let mut outcome = pipeline::run_for_proxies(&resources, &self.outcome.config, &mut cache);
+            let snapshot = outcome.snapshots.remove(self.ir_key).ok_or(NoResult::NoSnapshot)?;
+            if snapshot.open.is_empty() {
+                let is_valid = snapshot.held_back.is_none();
+                return is_valid.then_some(snapshot.wire).ok_or(NoResult::NoSnapshot);
+            }
+            for request in snapshot.open.iter() {
+                responses.insert(request.id(), Arc::clone(&unchanged));
+            }
+        }
+    }
+}
+
+/// The mark that closes `candidate` as `closure` says.
+fn refusal(candidate: &Candidate, closure: &Closure) -> AdmissionError {
+    AdmissionError {
+        path: candidate
+            .ways_to_close()
+            .into_iter()
+            .nth(closure.way)
+            .unwrap_or_default(),
+        message: format!("rejected by Envoy: {}", closure.error),
+    }
+}

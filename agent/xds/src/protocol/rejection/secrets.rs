@@ -1,0 +1,101 @@
+//! What follows the rejection of a secret.
+//!
+//! Envoy stores a secret first, and then validates it together with the TLS settings that use it. So after a NACK it still
+//! has the rejected secret. It rejects each new listener or cluster that uses it, and acknowledges the same secret without
+//! looking at it again.
+
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::Arc;
+
+use gateway_xds::message::encode::{contents, put_field};
+use gateway_xds::table::{Resource, ResourceType};
+
+use crate::protocol::references::may_mention;
+use crate::protocol::stream::{ResendPolicy, SentChange, TypeState, XdsStream};
+
+impl XdsStream {
+    /// Retries what may have been rejected because of something that the `accepted` changes of `kind` have replaced.
+    pub(in crate::protocol) fn retry_after_ack(&mut self, kind: ResourceType, accepted: &[SentChange]) {
+        let Some(snapshot) = &self.snapshot else { return };
+        match kind {
+            ResourceType::Listener | ResourceType::Cluster => {
+                if let Some(secrets) = self.types.get_mut(&ResourceType::Secret) {
+                    secrets.retry_rejected(|_| true);
+                }
+            }
+            ResourceType::Secret => {
+                for user_kind in [ResourceType::Listener, ResourceType::Cluster] {
+                    let Some(users) = self.types.get_mut(&user_kind) else {
+                        continue;
+                    };
+                    users.retry_rejected(|name| {
+                        let user = snapshot.table.of(user_kind).get(name);
+                        user.is_some_and(|user| accepted.iter().any(|secret| may_mention(&user.body, &secret.name)))
+                    });
+                }
+            }
+            ResourceType::Endpoints | ResourceType::Route | ResourceType::Runtime => {}
+        }
+    }
+
+    /// Whether the proxy may have stored a secret that it rejected, on this stream or just before it.
+    pub(in crate::protocol) fn may_have_rejected_secret(&self) -> bool {
+        self.types.get(&ResourceType::Secret).is_some_and(|secrets| {
+            let is_first_after_reconnect = self.resumed_at.is_some() && secrets.last_nonce.is_empty();
+            secrets.has_stored_rejected || is_first_after_reconnect
+        })
+    }
+}
+
+impl TypeState {
+    fn retry_rejected(&mut self, is_concerned: impl Fn(&str) -> bool) {
+        for (name, rejected) in &mut self.rejected {
+            if is_concerned(name) {
+                rejected.retry = ResendPolicy::Due;
+                self.dirty.insert(Arc::clone(name));
+            }
+        }
+    }
+
+    /// Notes that the proxy may have stored the secrets of a `rejected` response. A change back to the version before
+    /// then has to be sent.
+    pub(in crate::protocol) fn note_stored_secrets(&mut self, rejected: &mut [SentChange]) {
+        self.has_stored_rejected = true;
+        for change in rejected {
+            if change.after.is_some()
+                && let Some(before) = &mut change.before
+            {
+                // No resource of ours has this version.
+                Arc::make_mut(before).version = 0;
+            }
+        }
+    }
+}
+
+/// `secret` with a random value in a field without effect, so that Envoy validates it again. The version is unchanged.
+pub(in crate::protocol) fn with_new_hash(secret: &Resource) -> Resource {
+    // In `Secret`: a certificate and a CA bundle. Field 1 of both is a `DataSource`.
+    const TLS_CERTIFICATE: u32 = 2;
+    const VALIDATION_CONTEXT: u32 = 4;
+    const SOURCE: u32 = 1;
+    // `DataSource.watched_directory` and its path, which a secret doesn't use.
+    const WATCHED_DIRECTORY: u32 = 5;
+    const PATH: u32 = 1;
+
+    let mut body = secret.body.to_vec();
+    for content in [TLS_CERTIFICATE, VALIDATION_CONTEXT] {
+        if contents(&secret.body, content).any(|message| contents(message, SOURCE).next().is_some()) {
+            let mut addition = format!("/resent/{:016x}", RandomState::new().hash_one(())).into_bytes();
+            for field in [PATH, WATCHED_DIRECTORY, SOURCE, content] {
+                let inner = std::mem::take(&mut addition);
+                put_field(&mut addition, field, &inner);
+            }
+            // Protobuf merges a message that is repeated.
+            body.extend(addition);
+        }
+    }
+    Resource {
+        body: body.into(),
+        ..secret.clone()
+    }
+}
