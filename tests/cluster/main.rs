@@ -37,6 +37,7 @@ mod reachability;
 mod replicas;
 mod rollout;
 mod security;
+mod server_side_apply;
 mod suite;
 mod take_over;
 mod traefik;
@@ -111,6 +112,10 @@ fn tests() -> Vec<Test> {
         cluster_test!(
             "deployment_edited",
             drift::edited_proxy_deployment_is_reconciled_without_failed_requests
+        ),
+        cluster_test!(
+            "server_side_apply",
+            server_side_apply::apply_removes_fields_after_a_status_write
         ),
         cluster_test!(
             "foreign_service",

@@ -70,7 +70,12 @@ impl ApiServer {
             ["apis", "gateway.networking.k8s.io", "v1"] => discovery(&["gatewayclasses", "gateways", "httproutes"]),
             ["apis", "gateway.envoyproxy.io", _] => discovery(&["backendtrafficpolicies"]),
             ["apis", _, _] => discovery(&[]),
-            [.., "namespaces", _, plural, name] => ok(kinds[plural].objects[name].clone()),
+            [.., "namespaces", _, plural, name] | [.., plural @ "gatewayclasses", name] => {
+                match kinds[plural].objects.get(name) {
+                    Some(object) => ok(object.clone()),
+                    None => not_found(name),
+                }
+            }
             [.., plural] => {
                 let kind = kinds.entry(plural.to_owned()).or_default();
                 if request.uri().query().is_some_and(|query| query.contains("watch=true")) {
@@ -84,4 +89,10 @@ impl ApiServer {
             [] => panic!("a request without a path"),
         }
     }
+}
+
+fn not_found(name: &str) -> Response<Body> {
+    let status = json!({"code": 404, "reason": "NotFound", "details": {"name": name}});
+    let body = Body::from(status.to_string());
+    Response::builder().status(404).body(body).unwrap()
 }

@@ -9,27 +9,39 @@ use gateway_translate::status::subjects::StatusSubject;
 use kube::Client;
 use kube::api::{PatchParams, PostParams};
 use kube::core::{Request, request};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
 
 /// The field manager of our writes.
 const FIELD_MANAGER: &str = "envoy-gateway";
 
-/// The fields of an object that the status writer reads.
-#[derive(Clone, Debug, Default, Deserialize)]
+/// An object as the API server has it.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(super) struct StoredObject {
     pub(super) metadata: StoredMetadata,
     #[serde(default)]
     pub(super) status: Option<Value>,
+    /// The fields that are only sent back.
+    #[serde(flatten)]
+    other_fields: Map<String, Value>,
 }
 
 /// Its metadata.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct StoredMetadata {
     pub(super) resource_version: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) deletion_timestamp: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) finalizers: Vec<String>,
+    /// The API server ignores these in a write of the status, and they are often the larger part of an object.
+    #[serde(rename = "managedFields", skip_serializing)]
+    _managed_fields: IgnoredAny,
+    /// The fields that are only sent back.
+    #[serde(flatten)]
+    other_fields: Map<String, Value>,
 }
 
 /// Why a read or a write failed.
@@ -60,35 +72,23 @@ impl StatusClient {
         self.send(request).await
     }
 
-    /// Writes `status` over the one that the object had at `resource_version`. Returns the version it has then.
+    /// Writes `status` into `object`, if that hasn't changed since it was read. Returns the version it has then.
+    ///
+    /// The request has the whole object. Before Kubernetes 1.36, the API server takes each omitted field from its field
+    /// manager, whose server-side apply then can't remove it. A patch would need a verb that installed roles lack.
     pub(super) async fn write(
         &self,
         subject: &StatusSubject,
-        resource_version: &str,
-        status: &Value,
+        mut object: StoredObject,
+        status: Value,
     ) -> Result<String, StatusError> {
-        let ApiLocation {
-            group,
-            version,
-            kind,
-            name,
-            ..
-        } = self.location(subject);
-        let mut metadata = json!({ "name": name, "resourceVersion": resource_version });
-        if !subject.key.namespace.is_empty()
-            && let Some(metadata) = metadata.as_object_mut()
-        {
-            metadata.insert("namespace".to_owned(), json!(&*subject.key.namespace));
-        }
-        let object = json!({
-            "apiVersion": format!("{group}/{version}"), "kind": kind, "metadata": metadata, "status": status,
-        });
-
+        object.status = Some(status);
+        let body = serde_json::to_vec(&object).map_err(|error| StatusError::Refused(error.to_string()))?;
         let params = PostParams {
             field_manager: Some(FIELD_MANAGER.to_owned()),
             ..PostParams::default()
         };
-        let body = object.to_string().into_bytes();
+        let name = self.location(subject).name;
         let request = Request::new(self.path(subject)).replace_subresource("status", name, &params, body);
         let written: WriteResponse = self.send(request).await?;
         Ok(written.metadata.resource_version)
@@ -124,13 +124,12 @@ impl StatusClient {
         let KindNames {
             group, kind, plural, ..
         } = subject.kind.names();
-        if let Some((group, kind, name)) = split_extension_key(&subject.key)
+        if let Some((group, _, name)) = split_extension_key(&subject.key)
             && let Some((version, plural)) = self.status_cache.extension(&subject.key)
         {
             return ApiLocation {
                 group,
                 version,
-                kind,
                 plural,
                 name,
             };
@@ -142,7 +141,6 @@ impl StatusClient {
         ApiLocation {
             group,
             version,
-            kind,
             plural,
             name: &subject.key.name,
         }
@@ -163,7 +161,6 @@ impl StatusClient {
 struct ApiLocation<'s> {
     group: &'s str,
     version: &'static str,
-    kind: &'s str,
     plural: &'static str,
     name: &'s str,
 }
@@ -236,22 +233,29 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_status_is_written_in_the_version_that_is_watched() {
+    async fn status_is_written_with_the_whole_object_in_the_watched_version() {
+        const STORED: &str = r#"{
+            "apiVersion": "gateway.networking.k8s.io/v1alpha2", "kind": "TCPRoute",
+            "metadata": {"name": "till", "resourceVersion": "8", "labels": {"a": "b"}, "finalizers": ["c"],
+                         "managedFields": [{"manager": "flux"}]},
+            "spec": {"rules": [{}]}, "status": {"stale": true}
+        }"#;
         let requests = Arc::default();
-        let written = store(&requests, (200, r#"{"metadata": {"resourceVersion": "8"}}"#));
-        assert_eq!(
-            written.write(&route(), "7", &json!({"parents": []})).await.unwrap(),
-            "8"
-        );
-        written.read(&route()).await.unwrap();
+        let client = store(&requests, (200, STORED));
+        let object = client.read(&route()).await.unwrap();
+        let version = client.write(&route(), object, json!({"parents": []})).await.unwrap();
+        assert_eq!(version, "8");
+
         let requests = requests.lock().unwrap();
         let path = "/apis/gateway.networking.k8s.io/v1alpha2/namespaces/shop/tcproutes/till";
         assert_eq!(
             (requests[0].0.as_str(), requests[1].0.as_str()),
-            (&*format!("{path}/status"), path)
+            (path, &*format!("{path}/status"))
         );
-        let body: Value = serde_json::from_str(&requests[0].1).unwrap();
-        assert_eq!(body["apiVersion"], "gateway.networking.k8s.io/v1alpha2");
+        let mut expected: Value = serde_json::from_str(STORED).unwrap();
+        expected["metadata"].as_object_mut().unwrap().remove("managedFields");
+        expected["status"] = json!({"parents": []});
+        assert_eq!(serde_json::from_str::<Value>(&requests[1].1).unwrap(), expected);
     }
 
     #[tokio::test]
@@ -259,12 +263,12 @@ mod tests {
         let requests = Arc::default();
         let named = r#"{"code": 404, "reason": "NotFound", "details": {"name": "till", "kind": "tcproutes"}}"#;
         let gone = store(&requests, (404, named))
-            .write(&route(), "7", &json!({}))
+            .write(&route(), StoredObject::default(), json!({}))
             .await
             .unwrap_err();
         assert!(matches!(gone, StatusError::Gone), "{gone:?}");
         let unknown = store(&requests, (404, "404 page not found\n"))
-            .write(&route(), "7", &json!({}))
+            .write(&route(), StoredObject::default(), json!({}))
             .await
             .unwrap_err();
         assert!(

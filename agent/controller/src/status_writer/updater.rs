@@ -10,9 +10,10 @@ use gateway_api::kubernetes::metadata::{Object as _, Timestamp};
 use gateway_api::status::merge::merge;
 use gateway_translate::fleets::classes::FINALIZER;
 use gateway_translate::status::subjects::{StatusSubject, StatusSubjectKind};
+use serde_json::Value;
 use tracing::{debug, warn};
 
-use super::client::{StatusClient, StatusError, StoredObject};
+use super::client::{StatusClient, StatusError};
 use super::inputs::StatusInputs;
 use super::metrics::{StatusMetrics, UpdateResult};
 use super::queue::WriteResult;
@@ -88,32 +89,29 @@ impl StatusUpdater {
         Ok(result)
     }
 
-    /// Writes the status if it differs. The first attempt starts from the watch cache, and later ones from a new read.
+    /// Writes the status if it differs. The watch cache shows whether it may, and a write starts from a new read.
     async fn update_status(&self, subject: &StatusSubject, inputs: &StatusInputs) -> Result<UpdateResult, StatusError> {
         let kind = subject.kind.names().kind;
         let ownership = subject.kind.ownership();
         let controller = &inputs.config.controller_name;
-        let mut cached = self.status_cache.get(kind, &subject.key);
+        let desired = || inputs.statuses().desired_status(subject);
+        let changed_status = |current: Option<&Value>| merge(ownership, current, desired(), controller, &now());
+
+        let may_differ = match self.status_cache.get(kind, &subject.key) {
+            Some(cached) => changed_status(cached.status().as_ref()).is_some(),
+            // Our watches may be behind: only the API server knows that an object isn't there.
+            None => desired().status.is_some(),
+        };
+        if !may_differ {
+            return Ok(UpdateResult::NoAction);
+        }
 
         for _ in 0..ATTEMPTS {
-            let desired = inputs.statuses().desired_status(subject);
-            if cached.is_none() && desired.status.is_none() {
-                return Ok(UpdateResult::NoAction);
-            }
-
-            let (version, current) = match cached.take() {
-                Some(cached) => (cached.resource_version.to_string(), cached.status()),
-                None => {
-                    // Our watches may be behind: only the API server knows that an object isn't there.
-                    let StoredObject { metadata, status } = self.store.read(subject).await?;
-                    (metadata.resource_version, status)
-                }
-            };
-            let Some(status) = merge(ownership, current.as_ref(), desired, controller, &now()) else {
+            let object = self.store.read(subject).await?;
+            let Some(status) = changed_status(object.status.as_ref()) else {
                 return Ok(UpdateResult::NoAction);
             };
-
-            match self.store.write(subject, &version, &status).await {
+            match self.store.write(subject, object, status).await {
                 Ok(version) => {
                     debug!(%subject, "status updated");
                     self.own_writes().insert(subject.clone(), version);
@@ -141,7 +139,7 @@ impl StatusUpdater {
         }
 
         for _ in 0..ATTEMPTS {
-            let StoredObject { metadata, status: _ } = self.store.read(subject).await?;
+            let metadata = self.store.read(subject).await?.metadata;
             let mut finalizers = metadata.finalizers;
             if has_finalizer(&finalizers) == is_used {
                 return Ok(());
