@@ -52,7 +52,8 @@ pub fn inspect(material: &TlsFiles, holder: CertificateOwner, now: SystemTime) -
             "tls.crt is not valid for {SERVICE}, the DNS name that proxies verify"
         ));
     }
-    let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| format!("tls.key: {error}"))?;
+    // The parser's message could quote the key.
+    let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| "tls.key: no PEM private key found")?;
     CertifiedKey::from_der(chain.clone(), key, &ring::default_provider())
         .map_err(|error| format!("tls.key does not match tls.crt: {error}"))?;
     let trusted = certificates(authorities).map_err(|why| format!("ca.crt: {why}"))?;

@@ -17,6 +17,7 @@ use gateway_agent_support::cluster::watching::READ_TIMEOUT;
 use gateway_agent_support::http_headers::AGENT_USER_AGENT;
 use gateway_agent_support::metrics::Metrics;
 use gateway_agent_support::program::clock::Clock;
+use gateway_agent_support::program::errors::error_text;
 use gateway_agent_support::program::tasks::Tasks;
 use gateway_agent_xds::ledger::Ledger;
 use gateway_api::config::Config;
@@ -113,10 +114,15 @@ impl ClusterSettings {
     /// # Errors
     /// When no API server is configured.
     pub async fn measured_client(metrics: &Metrics) -> anyhow::Result<Client> {
-        let config = kube::Config::infer().await.context(
-            "no Kubernetes API server is configured: run in a pod with a service account, or set KUBECONFIG",
-        )?;
-        connect(config, RESPONSE_TIMEOUT, metrics).context("can't create the Kubernetes client")
+        let config = kube::Config::infer()
+            .await
+            .map_err(|error| anyhow::anyhow!(error_text(&error)))
+            .context(
+                "no Kubernetes API server is configured: run in a pod with a service account, or set KUBECONFIG",
+            )?;
+        connect(config, RESPONSE_TIMEOUT, metrics)
+            .map_err(|error| anyhow::anyhow!(error_text(&error)))
+            .context("can't create the Kubernetes client")
     }
 
     /// Starts the components that write to the cluster: leader election, Events, the fleet reconciler and the status

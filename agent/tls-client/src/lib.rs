@@ -47,8 +47,8 @@ pub fn client(trust: Trust, identity: Option<ClientIdentity<'_>>, protocols: &[&
         None => builder.with_no_client_auth(),
         Some(ClientIdentity { certificate, key }) => {
             let chain = certificates(certificate)?;
-            let key =
-                PrivateKeyDer::from_pem_slice(key).map_err(|error| format!("no PEM private key found ({error})"))?;
+            // The parser's message could quote the key.
+            let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| "no PEM private key found")?;
             builder.with_client_auth_cert(chain, key).map_err(message)?
         }
     };
@@ -77,7 +77,8 @@ pub fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> 
     match found {
         Ok(found) if found.is_empty() => Err("no PEM certificate found".to_owned()),
         Ok(found) => Ok(found),
-        Err(error) => Err(format!("invalid PEM ({error})")),
+        // The parser's message could quote a key in the same file.
+        Err(_) => Err("invalid PEM: a block is malformed; check its line breaks".to_owned()),
     }
 }
 

@@ -5,6 +5,8 @@ use std::error::Error;
 use gateway_plugin_input::exit::{Exit, Failure, FailureCause};
 use hyper_util::client::legacy;
 use kube::client::{AuthError, RustlsTlsError};
+use kube::config::KubeconfigError;
+use tokio_rustls::rustls::pki_types::pem;
 use tokio_rustls::rustls::{self, AlertDescription, CertificateError};
 
 /// What the TLS library can sign and verify with.
@@ -60,7 +62,7 @@ pub fn failure_from_kube_error(what: &str, error: &kube::Error) -> Failure {
 /// An error and its causes on one line, without repetitions. Use it instead of `Display`, which prints Rust's debug
 /// format for the errors of kube, tonic and rustls.
 pub fn error_chain(error: &(dyn Error + 'static)) -> String {
-    if let Some(text) = library_error_text(error) {
+    if let Some(text) = text_without_credentials(error).or_else(|| library_error_text(error)) {
         return text;
     }
     let text = match error.downcast_ref::<tonic::Status>() {
@@ -94,14 +96,6 @@ fn library_error_text(error: &(dyn Error + 'static)) -> Option<String> {
             "the server refused the TLS handshake, perhaps because of the type of its key: {SUPPORTED_KEYS}"
         ));
     }
-    if let Some(AuthError::AuthExecRun { out, .. }) = error.downcast_ref::<AuthError>() {
-        let stderr = String::from_utf8_lossy(&out.stderr);
-        return Some(format!(
-            "the credential plugin failed ({}): {}",
-            out.status,
-            stderr.trim()
-        ));
-    }
     if error.is::<legacy::Error>() {
         return Some(error_chain(error.source()?));
     }
@@ -111,6 +105,35 @@ fn library_error_text(error: &(dyn Error + 'static)) -> Option<String> {
         }
         kube::Error::Api(status) => Some(status.message.clone()),
         kube::Error::Service(_) | kube::Error::HyperError(_) => Some(error_chain(error.source()?)),
+        _ => None,
+    }
+}
+
+/// The text of an error whose own text may quote a token, a password or a key; `None` for any other.
+fn text_without_credentials(error: &(dyn Error + 'static)) -> Option<String> {
+    if let Some(KubeconfigError::Parse(cause)) = error.downcast_ref() {
+        let what = "invalid YAML, or a missing or mistyped field";
+        return Some(match cause.location() {
+            Some(at) => format!("line {}, column {}: {what}", at.line(), at.column()),
+            None => what.to_owned(),
+        });
+    }
+    if error.is::<pem::Error>() {
+        return Some("a PEM block is malformed; check its line breaks".to_owned());
+    }
+    if let Some(AuthError::AuthExecRun { out, .. }) = error.downcast_ref() {
+        let stderr = String::from_utf8_lossy(&out.stderr);
+        return Some(format!(
+            "the credential plugin failed ({}): {}",
+            out.status,
+            stderr.trim()
+        ));
+    }
+    match error.downcast_ref()? {
+        kube::Error::ProxyProtocolUnsupported { proxy_url } | kube::Error::ProxyProtocolDisabled { proxy_url, .. } => {
+            let scheme = proxy_url.scheme_str().unwrap_or_default();
+            Some(format!("the proxy's URL has the unsupported scheme `{scheme}`"))
+        }
         _ => None,
     }
 }

@@ -317,3 +317,46 @@ n++odrnGZf1b3DAKBggqhkjOPQQDAgNHADBEAiB5kvb1MPZyILSv5OPRZirXOEmg
     let with_token = stderr_of(&["--token", "t"]);
     assert!(with_token.contains("can't be reached"), "{with_token}");
 }
+
+#[test]
+fn errors_in_files_with_credentials_quote_no_credential() {
+    const SECRET: &str = "77777777777777777777777777";
+    let server = MockServer::start(IsCa::NoCa);
+    let kubeconfig = |cluster: &str, user: &str| {
+        format!(
+            "current-context: a\ncontexts: [{{name: a, context: {{cluster: c, user: u}}}}]\n\
+             clusters: [{{name: c, cluster: {{server: '{}', certificate-authority-data: {}, {cluster}}}}}]\n\
+             users:\n- name: u\n  user:\n    {user}\n",
+            server.url, server.ca_data
+        )
+    };
+    let one_line = BASE64_STANDARD.encode(format!(
+        "-----BEGIN PRIVATE KEY----- {SECRET} -----END PRIVATE KEY-----\n"
+    ));
+    let key = format!("client-certificate-data: {one_line}\n    client-key-data: {one_line}");
+    let proxy = format!("proxy-url: 'ftp://ann:{SECRET}@127.0.0.1:1'");
+    for (text, expected) in [
+        (kubeconfig("", &format!("token: {SECRET}\n   username: [")), "line 8"),
+        (kubeconfig("", &format!("exec: a{SECRET}")), "line 7"),
+        (kubeconfig("", &format!("token: *{SECRET}")), "line 7"),
+        (kubeconfig("", &key), "PEM block is malformed"),
+        (kubeconfig(&proxy, "token: a"), "unsupported scheme `ftp`"),
+    ] {
+        std::fs::write(server.kubeconfig(), &text).unwrap();
+        let (exit, stderr) = server.plugin();
+        assert_eq!(exit, Exit::BadInput, "{stderr}");
+        assert!(stderr.contains(expected), "{stderr}");
+        // The PEM parser prints bytes as numbers.
+        assert!(!stderr.contains("7777777") && !stderr.contains("55, 55"), "{stderr}");
+    }
+
+    for value in [SECRET.to_owned(), format!("!!bool {SECRET}"), format!("[{SECRET}]")] {
+        let secret = format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: a}}\nstringData: {{pin: {value}}}");
+        let (_, stdout, stderr) = run_plugin(&["analyze", "-f", "-"], secret.as_bytes());
+        let output = stdout + &stderr;
+        assert!(
+            output.contains("stringData.pin") && !output.contains(SECRET),
+            "{output}"
+        );
+    }
+}

@@ -3,12 +3,15 @@
 use std::error::Error;
 
 use hyper_util::client::legacy;
+use kube::client::AuthError;
+use kube::config::KubeconfigError;
+use tokio_rustls::rustls::pki_types::pem;
 use tokio_rustls::rustls::{self, CertificateError};
 
 /// An error and its causes on one line. Use it instead of `Display`, which prints Rust's debug format for the errors
 /// of kube, tonic and rustls. For an `anyhow::Error`, pass `&*error`.
 pub fn error_text(error: &(dyn Error + 'static)) -> String {
-    if let Some(text) = library_error_text(error) {
+    if let Some(text) = text_without_credentials(error).or_else(|| library_error_text(error)) {
         return text;
     }
     let text = match error.downcast_ref::<tonic::Status>() {
@@ -46,6 +49,35 @@ fn library_error_text(error: &(dyn Error + 'static)) -> Option<String> {
         }
         kube::Error::Api(status) => Some(status.message.clone()),
         kube::Error::Service(_) | kube::Error::HyperError(_) => Some(error_text(error.source()?)),
+        _ => None,
+    }
+}
+
+/// The text of an error whose own text may quote a token, a password or a key; `None` for any other.
+fn text_without_credentials(error: &(dyn Error + 'static)) -> Option<String> {
+    if let Some(KubeconfigError::Parse(cause)) = error.downcast_ref() {
+        let what = "invalid YAML, or a missing or mistyped field";
+        return Some(match cause.location() {
+            Some(at) => format!("line {}, column {}: {what}", at.line(), at.column()),
+            None => what.to_owned(),
+        });
+    }
+    if error.is::<pem::Error>() {
+        return Some("a PEM block is malformed; check its line breaks".to_owned());
+    }
+    if let Some(AuthError::AuthExecRun { out, .. }) = error.downcast_ref() {
+        let stderr = String::from_utf8_lossy(&out.stderr);
+        return Some(format!(
+            "the credential plugin failed ({}): {}",
+            out.status,
+            stderr.trim()
+        ));
+    }
+    match error.downcast_ref()? {
+        kube::Error::ProxyProtocolUnsupported { proxy_url } | kube::Error::ProxyProtocolDisabled { proxy_url, .. } => {
+            let scheme = proxy_url.scheme_str().unwrap_or_default();
+            Some(format!("the proxy's URL has the unsupported scheme `{scheme}`"))
+        }
         _ => None,
     }
 }

@@ -109,7 +109,8 @@ impl TlsFiles {
         };
         let chain = certificates(certificate).map_err(|why| unusable("tls.crt", why))?;
         let key = PrivateKeyDer::from_pem_slice(key)
-            .map_err(|error| unusable("tls.key", format!("no PEM private key found ({error})")))?;
+            // The parser's message could quote the key.
+            .map_err(|_| unusable("tls.key", "no PEM private key found".to_owned()))?;
         let provider = Arc::new(ring::default_provider());
         let verifier = client_verifier(policy, authorities, &provider).map_err(|why| unusable("ca.crt", why))?;
 

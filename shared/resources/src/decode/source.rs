@@ -61,8 +61,22 @@ fn describe_syntax_error(document: &YamlDocument<'_>, error: &serde_yaml::Error)
         return (line, message.to_owned());
     }
 
-    // The mistake is where the scanned token began; the parser only detects it later.
+    // These messages of the parser quote the value, which may be that of a Secret.
     let text = error.to_string();
+    if let Some((field, _)) = text.split_once("invalid value: ") {
+        return (
+            detected_line,
+            format!("{field}the value doesn't fit its tag; remove the tag"),
+        );
+    }
+    if let Some((field, _)) = text.split_once("invalid type: integer") {
+        return (
+            detected_line,
+            format!("{field}the number is too large; put it in quotes"),
+        );
+    }
+
+    // The mistake is where the scanned token began; the parser only detects it later.
     let (message, start_line) = match text.split_once(", while scanning ") {
         Some((_, alias)) if alias.starts_with("an alias") => ("a string that begins with * needs quotes", None),
         Some((message, rest)) => (message, line_in(rest)),
