@@ -384,6 +384,32 @@
   fix: "mergeType: StrategicMerge"
   before: status 200
   after: status 403
+- name: merge-type-beside-external-authorization
+  policies:
+    SecurityPolicy: "extAuth: {http: {backendRefs: [{name: cart, port: 80}]}}"
+  objects: |
+    apiVersion: gateway.envoyproxy.io/v1alpha1
+    kind: SecurityPolicy
+    metadata: {name: tokens, namespace: infra}
+    spec:
+      targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
+      jwt: {providers: [{name: login, remoteJWKS: {uri: 'http://10.1.0.4:3008/keys'}}]}
+  fix: "mergeType: StrategicMerge"
+  before: status 200
+  after: status 401
+- name: merge-type-of-extensions
+  policies:
+    EnvoyExtensionPolicy: "extProc: [{backendRefs: [{name: cart, port: 80}], failOpen: true}]"
+  objects: |
+    apiVersion: gateway.envoyproxy.io/v1alpha1
+    kind: EnvoyExtensionPolicy
+    metadata: {name: firewall, namespace: infra}
+    spec:
+      targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
+      lua: [{type: Inline, inline: 'function envoy_on_request(request) request:respond({[":status"] = "403"}, "") end'}]
+  fix: "mergeType: StrategicMerge"
+  before: status 200
+  after: status 403
 - name: oidc-callback
   madeBy: [security.rs unrouted_oidc_callback]
   case: valid-but-wrong/callback-not-routed

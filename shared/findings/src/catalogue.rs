@@ -332,7 +332,7 @@ catalogue! {
     LOSES_AUTHENTICATION = 2219, Warning, "The change removes a Route's authentication",
         Envoy, Lasting, Mistake, rests on [], means [],
         "Only `diff` and `analyze --against` report this. After the change, requests that require credentials or \
-         authorization would be allowed without them.",
+         authorization would be allowed without them, or without one of several checks.",
         "If that isn't intended, check the `targetRefs` of the SecurityPolicy, and whether a more specific policy replaces it.";
     SPLIT_BACKENDS = 2220, Warning, "Fallback or session persistence doesn't work across the backends",
         Envoy, Lasting, Mistake, rests on [], means [],
@@ -384,12 +384,14 @@ catalogue! {
         "An earlier `convert` wrote this Lua script for `auth-url`. If a call with a gRPC content type fails, Envoy \
          responds with 200, and the script admits the request. A client's `x-envoy-*` headers can make the call fail.",
         "Make the edits that the finding names, or replace the script with the one that `kubectl gateway convert` writes now.";
-    PROTECTION_DISPLACED = 2229, Warning, "A policy with only CORS or CSRF overrides authentication or authorization",
+    PROTECTION_DISPLACED = 2229, Warning, "A policy overrides another policy and removes one of its checks",
         Envoy, Lasting, Mistake, rests on [], means [],
-        "The most specific SecurityPolicy replaces those above it as a whole, so their authentication and allow lists \
-         don't apply. A policy without any setting is taken as a deliberate exemption.",
+        "The most specific policy of a kind replaces those above it as a whole, and a merge replaces most lists. So the other \
+         policy's authentication, authorization, CSRF protection, client certificate validation, rate limit or extension \
+         doesn't apply. Other values for the same check, such as another issuer or limit, are not reported. Neither is an \
+         exemption: a policy without any setting, or one without authentication that allows everyone.",
         "Set `mergeType: StrategicMerge` in a Route's policy, or copy the settings. If the requests are meant to be public, \
-         set `authorization: {defaultAction: Allow}`.";
+         set `authorization: {defaultAction: Allow}`. If another loss is intended, suppress the finding on the policy.";
     UNREACHABLE_SETTING = 2230, Warning, "Another setting keeps a setting from taking effect",
         Envoy, Lasting, Mistake, rests on [], means [],
         "Both settings are valid, but Envoy applies the other one first. For example, a per-try timeout is longer than \
@@ -425,6 +427,16 @@ catalogue! {
         "With `subjectAltNames`, `certificateHashes` or `spkiHashes`, Envoy rejects clients without a certificate, even in mode \
          `VerifyIfGiven`. The CRDs of Envoy Gateway 1.10 reject this combination.",
         "Set `mode: RequireAndVerify`, which is what Envoy does. Or remove the field to accept clients without a certificate.";
+    CERTIFICATE_CHECK_IGNORED = 2263, Warning, "A check of client certificates has no effect in this mode",
+        Envoy, Lasting, Mistake, rests on [], means [],
+        "In the modes `Request` and `RequireAny`, Envoy accepts certificates that no CA has signed, and ignores \
+         `subjectAltNames` and `crl`. In mode `Request`, it also ignores `certificateHashes` and `spkiHashes`.",
+        "Use mode `RequireAndVerify` with `caCertificateRefs`. To pin self-signed certificates, use `RequireAny` with hashes.";
+    RECOMPUTED_ROUTE_REFUSED = 2264, Warning, "Requests that `recomputeRoute` moves to a rule get 403",
+        Envoy, Lasting, Mistake, rests on [], means [],
+        "Envoy chooses a request's filters by the rule that it matches first. A protection that only the second rule \
+         has can't run, so Envoy refuses the request.",
+        "Give the rule that recomputes the route the same protection, or remove it from the second rule.";
     HTTP3_NOT_USED = 2269, Warning, "`http3` doesn't apply to a backend as written",
         Envoy, Lasting, Mistake, rests on [], means [],
         "HTTP/3 needs TLS 1.3 and an IP address or DNS name. It isn't used with a client certificate, a WebSocket \

@@ -14,7 +14,7 @@ use gateway_reports::facts::ExplainContext;
 use gateway_trace::filters::owner::kind_of;
 use gateway_trace::gaps::{why_it_may_match, why_rule_may_serve};
 use gateway_trace::predict;
-use gateway_trace::report::Trace;
+use gateway_trace::report::{FilterStep, Trace};
 use gateway_trace::request::Request;
 use gateway_translate::decision::{ParentOutcome, RouteFragment};
 
@@ -83,7 +83,8 @@ fn trace_before_and_after(
         cluster: String::new(),
         before,
         after,
-        opens: newer.sent.is_some() && (loses(Trace::has_authentication) || loses(has_authorization)),
+        opens: newer.sent.is_some()
+            && (loses(Trace::has_authentication) || loses(has_authorization) || loses_access_check(&older, &newer)),
     })
 }
 
@@ -99,6 +100,35 @@ fn why_unconfirmed(older: &Trace, newer: &Trace) -> Option<String> {
 /// Whether the request meets authorization rules.
 fn has_authorization(trace: &Trace) -> bool {
     trace.filters.iter().any(|step| kind_of(&step.filter) == "rbac")
+}
+
+/// The kind of authentication or authorization that `step` is; `None` for any other step.
+fn access_check(step: &FilterStep) -> Option<&str> {
+    match kind_of(&step.filter) {
+        "external_auth" => Some("ext_authz"),
+        "pre_auth_rbac" => Some("rbac"),
+        kind @ ("api_key_auth" | "basic_auth" | "ext_authz" | "jwt_authn" | "oauth2" | "rbac") => Some(kind),
+        _ => None,
+    }
+}
+
+/// Whether the request no longer meets one of its checks. A policy that is edited from one method to another loses none.
+fn loses_access_check(older: &Trace, newer: &Trace) -> bool {
+    let added = checks_only_in(newer, older);
+    checks_only_in(older, newer).into_iter().any(|lost| {
+        let is_of_same_policy = |step: &&FilterStep| match (&step.policy, &lost.policy) {
+            (Some(new), Some(old)) => new.is_same_object(old),
+            _ => false,
+        };
+        !added.iter().any(is_of_same_policy)
+    })
+}
+
+/// The steps of `trace` with a kind of authentication or authorization that `other` doesn't have.
+fn checks_only_in<'t>(trace: &'t Trace, other: &Trace) -> Vec<&'t FilterStep> {
+    let others: BTreeSet<&str> = other.filters.iter().filter_map(access_check).collect();
+    let is_missing = |step: &&FilterStep| access_check(step).is_some_and(|kind| !others.contains(kind));
+    trace.filters.iter().filter(is_missing).collect()
 }
 
 impl PreviewOutcome {

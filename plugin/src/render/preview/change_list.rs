@@ -1,5 +1,6 @@
 //! Renders the changes of a preview, as `diff` prints them.
 
+use gateway_findings::catalogue::PROTECTION_DISPLACED;
 use gateway_preview::report::{
     AppliedObject, ChangeKind, FindingState, Preview, PreviewFinding, PreviewOutcome, RequestChange, ResourceChange,
     StatusChange,
@@ -30,10 +31,16 @@ pub fn changes(preview: &Preview, style: &Style, wide: bool) -> String {
         .filter(|found| found.suppressed.is_none() && found.state != FindingState::Unchanged)
         .collect();
 
+    let displaces_check = changed_findings
+        .iter()
+        .any(|found| found.state == FindingState::New && found.finding.code == PROTECTION_DISPLACED.code());
+
     let mut page = Page::new(style, wide);
     page.section("Objects", &changed_objects, write_object_change);
     page.section("Findings", &changed_findings, write_finding);
-    page.section("Requests", &Vec::from_iter(requests), write_request_change);
+    page.section("Requests", &Vec::from_iter(requests), |change, page| {
+        write_request_change(change, displaces_check, page)
+    });
     if *untried > 0 {
         let why = "there are too many, or they are matched only by a regular expression";
         page.line(0, &format!("Requests not checked: {untried}; {why}"));
@@ -110,7 +117,8 @@ fn write_finding(found: &PreviewFinding, page: &mut Page<'_>) {
     page.joined_findings(6, finding);
 }
 
-fn write_request_change(change: &RequestChange, page: &mut Page<'_>) {
+/// If the manifests displace a check of a policy, any step that a request loses may be that check.
+fn write_request_change(change: &RequestChange, displaces_check: bool, page: &mut Page<'_>) {
     let RequestChange {
         request,
         made_from: _,
@@ -125,7 +133,7 @@ fn write_request_change(change: &RequestChange, page: &mut Page<'_>) {
         _ if uncertain.is_some() => Mark::Warning,
         (true, false) => Mark::No,
         (false, false) => Mark::Warning,
-        (_, true) if *opens => Mark::Warning,
+        (_, true) if *opens || (displaces_check && !before.differs.is_empty()) => Mark::Warning,
         (_, true) => Mark::Yes,
     };
 

@@ -48,6 +48,7 @@ pub(crate) fn route_problems(
     problems.extend(backends::empty_backend_problems(context, route, parent));
     problems.extend(ports::container_port(context, route, parent));
     problems.extend(bypass::problems(context, route, parent, ir_key));
+    problems.extend(bypass::displaced_policy::route_problems(context, route, parent));
     problems.extend(bypass::https_redirect::problem(context, route, parent, gateway));
     for rule in ServedRule::at_parent(context, route, parent) {
         problems.extend(variables::literal::rule_problems(&rule));
@@ -74,6 +75,7 @@ pub(crate) fn policy_problems(
     if policy.id.kind == RawKind::ClientTrafficPolicy {
         problems.extend(ports::conflicting_socket_settings(context, subject, policy));
         problems.extend(client_certificates::not_optional(subject, policy));
+        problems.extend(client_certificates::ignored_checks(subject, policy));
         problems.extend(variables::literal::policy_problems(subject, policy));
     }
     if policy.id.kind == RawKind::EnvoyExtensionPolicy {
@@ -82,7 +84,10 @@ pub(crate) fn policy_problems(
 
     let is_checked_by_rule = matches!(
         policy.id.kind,
-        RawKind::SecurityPolicy | RawKind::BackendTrafficPolicy | RawKind::ClientTrafficPolicy
+        RawKind::SecurityPolicy
+            | RawKind::BackendTrafficPolicy
+            | RawKind::ClientTrafficPolicy
+            | RawKind::EnvoyExtensionPolicy
     );
     if is_checked_by_rule {
         let by_object = context
@@ -98,7 +103,7 @@ pub(crate) fn policy_problems(
 /// The problems for the settings that apply to `rule`, which are on the Route or on a policy.
 fn setting_problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
     let mut problems = security::problems(rule, ir_key);
-    problems.extend(bypass::displaced_policy::problem(rule));
+    problems.extend(bypass::recomputed_route::problems(rule, ir_key));
     problems.extend(paths::unmatched_oidc_paths(rule));
     problems.extend(unreachable::problems(rule, ir_key));
     problems.extend(protocols::problems(rule, ir_key));
@@ -124,6 +129,7 @@ fn setting_problems_by_object(context: &ExplainContext<'_>) -> BTreeMap<Reported
                 problems.extend(setting_problems(&rule, ir_key));
             }
             problems.extend(ports::container_port(context, route, parent));
+            problems.extend(bypass::displaced_policy::route_problems(context, route, parent));
             if !context.may_name(route.kind.object_kind(), &route.key) {
                 // The policy of a shared Gateway applies to the Routes of all namespaces, and a patch would quote this one.
                 for problem in &mut problems {
@@ -135,6 +141,7 @@ fn setting_problems_by_object(context: &ExplainContext<'_>) -> BTreeMap<Reported
             add_new_problems(&mut by_object, problems);
         }
     }
+    add_new_problems(&mut by_object, bypass::displaced_policy::listener_problems(context));
     by_object
 }
 

@@ -22,7 +22,7 @@ use crate::facts::ExplainContext;
 use crate::layers::patches::is_unapplied_patch;
 
 /// Fields that control where a policy applies rather than its settings.
-const ATTACHMENT_FIELDS: [&str; 4] = ["targetRef", "targetRefs", "targetSelectors", "mergeType"];
+pub(crate) const ATTACHMENT_FIELDS: [&str; 4] = ["targetRef", "targetRefs", "targetSelectors", "mergeType"];
 
 /// A policy as it applies somewhere, with its merge partner and overrides.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

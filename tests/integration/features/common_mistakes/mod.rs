@@ -1,5 +1,7 @@
 //! Valid manifests that miss their purpose get a warning, and similar ones that work get none.
 
+mod displaced_policies;
+
 use gateway_pipeline_tests::checkout::{TO_CART, checkout, gateway_policy, gateway_with_envoy_proxy, route_policy};
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::manifests::{GATEWAY, file, filter_ref, http_route, route_filter, service};

@@ -7,6 +7,8 @@ pub(super) mod forward_auth;
 pub(super) mod https_redirect;
 mod other_ports;
 mod path_spellings;
+mod protections;
+pub(super) mod recomputed_route;
 
 use gateway_findings::problem::Problem;
 use gateway_ir::destination::RouteDestination;
