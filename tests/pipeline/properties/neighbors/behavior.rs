@@ -16,6 +16,8 @@ const IDLE_BY_DEFAULT: [&str; 6] = ["cors", "fault", "jwt_authn", "local_ratelim
 const REPLACED_BY_ROUTE: [&str; 4] = ["api_key_auth", "basic_auth", "buffer", "stateful_session"];
 /// The filter that only counts gRPC calls.
 const COUNTER: &str = "grpc_stats";
+/// The guard of recomputed routes, which a neighbor's script adds. The names of its recorders begin with its own.
+const GUARD: &str = "envoy.filters.http.recomputed_route";
 
 /// The resources of the Gateway's proxies, by name.
 pub(super) struct Proxy {
@@ -64,6 +66,7 @@ impl Proxy {
             for (index, route) in list(&virtual_host["routes"]).iter().enumerate() {
                 let place = format!("{listener} route {index}");
                 self.describe(&place, &without(route, &[PER_FILTER]), &mut lines);
+                assert_guard_admits_own_requests(manager, route);
                 let active = list(&manager["httpFilters"])
                     .iter()
                     .filter_map(|filter| active_filter(filter, virtual_host, route));
@@ -230,7 +233,7 @@ fn active_filter(filter: &Value, virtual_host: &Value, route: &Value) -> Option<
         Some(own) => own["disabled"] != true,
         None => filter["disabled"] != true && !IDLE_BY_DEFAULT.contains(&kind),
     };
-    if !is_active || kind == COUNTER {
+    if !is_active || kind == COUNTER || name.starts_with(GUARD) {
         return None;
     }
     let shared = &filter["typedConfig"];
@@ -242,6 +245,24 @@ fn active_filter(filter: &Value, virtual_host: &Value, route: &Value) -> Option<
     // A `FilterConfig` only switches the filter on.
     let own = own.filter(|own| own["@type"] != "type.googleapis.com/envoy.config.route.v3.FilterConfig");
     Some(json!([config, own]))
+}
+
+/// Asserts that a recorder of `manager` writes each fingerprint that `route` requires. The guard then has no effect on a
+/// request that stays there.
+fn assert_guard_admits_own_requests(manager: &Value, route: &Value) {
+    let Some(policies) = route[PER_FILTER][GUARD]["rbac"]["rules"]["policies"].as_object() else {
+        return;
+    };
+    for principal in policies.values().flat_map(|policy| list(&policy["principals"])) {
+        let required = &principal["notId"]["filterState"];
+        let recorder = required["key"].as_str().expect("it reads a state");
+        let fingerprint = required["stringMatch"]["contains"].as_str().expect("it has a text");
+        let state = &route[PER_FILTER][recorder]["onRequestHeaders"][0];
+        let filters = list(&manager["httpFilters"]);
+        assert!(filters.iter().any(|filter| filter["name"] == recorder), "{recorder}");
+        assert_eq!(state["objectKey"], recorder);
+        assert!(state["formatString"].to_string().contains(fingerprint), "{state}");
+    }
 }
 
 /// The part of the JWT filter's config that a route selects.
