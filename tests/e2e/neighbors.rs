@@ -382,41 +382,41 @@ async fn jwt_policies_come_and_go_without_a_drain_and_without_a_download_of_othe
 /// Envoy can crash if a slot loses a filter that downloads keys, so that must happen only with its listener.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn filters_that_download_keys_keep_their_slots_across_restarts_until_a_full_listener_drains_once() {
-    const SLOTS: usize = 24;
     let (port, _) = key_server(Duration::ZERO).await;
+    // Four versions of these six policies fill the 24 slots.
     let edit = |number: usize| {
-        let claim = format!("name: login, claimToHeaders: [{{claim: sub, header: edit-{number}}}],");
-        [with_remote_jwt("login", port).replace("name: login, remote", &format!("{claim} remote"))]
+        let claim = format!("claimToHeaders: [{{claim: sub, header: edit-{number}}}], remoteJWKS");
+        ["a", "b", "c", "d", "e", "f"].map(|name| with_remote_jwt(name, port).replace("remoteJWKS", &claim))
     };
     let downloading = async |shared: &SharedGateway| {
         let dump = host_admin::get(&shared.host.state(), "/config_dump?resource=ecds_filters").await;
         dump.expect("the slots").matches(r#""async_fetch""#).count()
     };
     let mut shared = SharedGateway::start(&envoy::binary(), "", &[]).await;
-    for number in 1..=SLOTS {
-        if number == SLOTS / 2 {
+    for number in 1..=4 {
+        if number == 3 {
             shared.host.kill_agent();
             shared.host.start_agent();
         }
         shared.apply(&edit(number)).await;
-        assert_eq!(downloading(&shared).await, number);
+        assert_eq!(downloading(&shared).await, 6 * number);
     }
-    shared.apply(&edit(SLOTS - 1)).await;
-    assert_eq!((downloading(&shared).await, shared.drains().await), (SLOTS, 0));
+    shared.apply(&edit(1)).await;
+    assert_eq!((downloading(&shared).await, shared.drains().await), (24, 0));
 
-    shared.apply(&edit(0)).await;
+    shared.apply(&edit(5)).await;
     wait::until("the old listener has gone with its filters", async || {
-        anyhow::ensure!(downloading(&shared).await == 1);
+        anyhow::ensure!(downloading(&shared).await == 6);
         Ok(())
     })
     .await;
     shared.host.kill_agent();
     shared.host.start_agent();
-    shared.apply(&edit(1)).await;
-    assert_eq!((downloading(&shared).await, shared.drains().await), (2, 1));
-    assert_eq!(status(&to("login")).await, 401);
-    let response = with_token("login").send(ports::HTTP).await.expect("a response");
-    assert!(response.seen_header("edit-1").is_some());
+    shared.apply(&edit(6)).await;
+    assert_eq!((downloading(&shared).await, shared.drains().await), (12, 1));
+    assert_eq!(status(&to("a")).await, 401);
+    let response = with_token("a").send(ports::HTTP).await.expect("a response");
+    assert!(response.seen_header("edit-6").is_some());
 }
 
 async fn hanging_key_server_delays_no_start_or_change_and_slow_keys_refuse_no_token(program: &Path) {
