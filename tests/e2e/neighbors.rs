@@ -119,6 +119,9 @@ fn lua(statement: &str) -> String {
     format!("lua: [{{type: Inline, inline: 'function envoy_on_request(handle) {statement} end'}}]")
 }
 
+/// A listener has room for 12 filters, and scripts need two of them for the guard of recomputed routes.
+const SCRIPTS_THAT_FIT: u16 = 10;
+
 /// Routes whose scripts each respond with their own status, from `first`.
 fn scripted_routes(count: u16, first: u16) -> Vec<String> {
     let script = |index| lua(&format!(r#"handle:respond({{[":status"] = "{}"}}, "")"#, first + index));
@@ -296,24 +299,24 @@ async fn request_that_a_script_moves_to_another_route_meets_the_authorization_an
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn full_set_of_filters_is_replaced_across_restarts_without_a_drain_and_no_route_gets_the_filter_of_another() {
     let mut shared = SharedGateway::start(&envoy::binary(), "", &[]).await;
-    shared.apply(&scripted_routes(12, 400)).await;
+    shared.apply(&scripted_routes(SCRIPTS_THAT_FIT, 400)).await;
     let client = tokio::spawn(async {
-        for index in (0..12).cycle() {
+        for index in (0..SCRIPTS_THAT_FIT).cycle() {
             let status = status(&to(&format!("team{index}"))).await;
             assert!(status >= 400 && status % 20 == index, "team{index} got {status}");
-            if status == 491 {
+            if status == 480 + SCRIPTS_THAT_FIT - 1 {
                 break;
             }
         }
     });
-    shared.apply(&scripted_routes(12, 420)).await;
-    shared.apply(&scripted_routes(12, 440)).await;
+    shared.apply(&scripted_routes(SCRIPTS_THAT_FIT, 420)).await;
+    shared.apply(&scripted_routes(SCRIPTS_THAT_FIT, 440)).await;
     // Now each slot has a filter, and only the proxy knows which of them are in use.
     shared.host.kill_agent();
-    shared.write(&scripted_routes(12, 460));
+    shared.write(&scripted_routes(SCRIPTS_THAT_FIT, 460));
     shared.host.start_agent();
     shared.expect(&to("team0"), 460).await;
-    shared.apply(&scripted_routes(12, 480)).await;
+    shared.apply(&scripted_routes(SCRIPTS_THAT_FIT, 480)).await;
     client.await.expect("each response was its Route's own");
     assert_eq!(shared.drains().await, 0);
 
@@ -327,7 +330,11 @@ async fn full_set_of_filters_is_replaced_across_restarts_without_a_drain_and_no_
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn diff_and_timeline_name_a_drain_exactly_when_envoy_has_one() {
-    for (flags, policies, drains) in [("", 12, false), ("", 13, true), (WITHOUT_SLOTS, 1, true)] {
+    for (flags, policies, drains) in [
+        ("", SCRIPTS_THAT_FIT, false),
+        ("", SCRIPTS_THAT_FIT + 1, true),
+        (WITHOUT_SLOTS, 1, true),
+    ] {
         let mut shared = SharedGateway::start(&envoy::binary(), flags, &[]).await;
         let documents = scripted_routes(policies, 400);
         let diff = shared.run("diff -f -", documents.join("\n---\n")).await;
