@@ -233,7 +233,6 @@ spec:
     }
 }
 
-const LUA_ENABLED: &str = "extensionApis: {enableLua: true}\n";
 /// Passes the agent's validation, which has no LuaJIT.
 const REJECTED_SCRIPT: &str = "if jit then error('typo') end function envoy_on_request(handle) end";
 
@@ -251,11 +250,6 @@ fn lua_policy(script: &str) -> String {
     )
 }
 
-async fn start_with_lua(documents: &[&str]) -> GatewayFixture {
-    let gateway = GATEWAY.replace("port: 8080", "port: PORT");
-    GatewayFixture::configured(LUA_ENABLED, &gateway, documents).await
-}
-
 async fn expect_lab(fixture: &GatewayFixture, status: u16) {
     let request = get("lab.example.com/");
     fixture
@@ -266,7 +260,8 @@ async fn expect_lab(fixture: &GatewayFixture, status: u16) {
 /// The agent has no earlier configuration to compare with.
 #[tokio::test]
 async fn first_response_of_a_proxy_that_starts_with_a_rejected_policy_is_right() {
-    let fixture = start_with_lua(&[&simple_route("web"), &simple_route("lab"), &lua_policy(REJECTED_SCRIPT)]).await;
+    let fixture =
+        GatewayFixture::start(&[&simple_route("web"), &simple_route("lab"), &lua_policy(REJECTED_SCRIPT)]).await;
     let first = wait::until("a response", async || get("web.example.com/").send(fixture.port).await).await;
     assert_eq!(first.status, 200);
     assert_eq!(get("lab.example.com/").send(fixture.port).await.unwrap().status, 500);
@@ -274,7 +269,7 @@ async fn first_response_of_a_proxy_that_starts_with_a_rejected_policy_is_right()
 
 #[tokio::test]
 async fn old_listener_serves_until_the_routes_of_the_new_one_are_accepted() {
-    let fixture = start_with_lua(&[&simple_route("web"), &simple_route("lab")]).await;
+    let fixture = GatewayFixture::start(&[&simple_route("web"), &simple_route("lab")]).await;
     expect_lab(&fixture, 200).await;
 
     let client_settings = "apiVersion: gateway.envoyproxy.io/v1alpha1
@@ -295,7 +290,7 @@ spec:
 
 #[tokio::test]
 async fn policy_is_blamed_although_only_its_route_is_new_and_is_released_when_its_config_map_changes() {
-    let fixture = start_with_lua(&[&simple_route("web")]).await;
+    let fixture = GatewayFixture::start(&[&simple_route("web")]).await;
     fixture.agent.write("lua.yaml", &[&lua_policy(REJECTED_SCRIPT)]);
     fixture.wait_for_success(&get("web.example.com/")).await;
 

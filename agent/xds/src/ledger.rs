@@ -10,7 +10,7 @@ use gateway_xds::table::ResourceType;
 use tokio::sync::{Notify, mpsc};
 
 use super::node::NodeIdentity;
-use super::trial::queue::TrialRequest;
+use super::trial::request::TrialRequest;
 
 /// The delivery state of one connected proxy.
 #[derive(Clone, Debug, PartialEq, Eq)]

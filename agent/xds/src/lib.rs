@@ -10,7 +10,6 @@
 
 pub mod authentication;
 pub mod cache;
-mod filter_chain;
 mod grpc;
 pub mod ledger;
 mod log_layer;

@@ -242,7 +242,11 @@ class _Round:
         number = len(self.timeline.steps) - 1
         step, missing = self.timeline.steps[number], []
         if step.mistaken:
-            unreported = await self._read_statuses(at_rest=False)
+            try:
+                unreported = await self._read_statuses(at_rest=False)
+            except LoadError as error:
+                # An agent that has just started has no translation yet.
+                return str(error)
             missing += [f"no status reports {self.script.mistakes[author].name}" for author in unreported]
         since = max(self.progress.written[number], self.disturbed_until)
         for target, clients in self.clients.items():

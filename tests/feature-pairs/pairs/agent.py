@@ -44,7 +44,10 @@ class Api:
 
     async def status(self, at_once: bool = False) -> list[Json]:
         """One row for each object. With `at_once`, the agent does not query Envoy."""
-        return list((await self._call("Status", protobuf.integer(4, 1) if at_once else b""))["items"])
+        reply = await self._call("Status", protobuf.integer(4, 1) if at_once else b"")
+        if "error" in reply:
+            raise LoadError(f"the agent has no status: {reply['error']}")
+        return list(reply["items"])
 
     async def trace(self, gateway: str, request: Json) -> Json:
         """The prediction for a request."""

@@ -48,6 +48,10 @@ const VALIDATING_FILES: &[(&str, &str)] = &[
         "a validated listener gets slots and standing settings, and loses filters",
     ),
     (
+        "shared/xds/src/filter_slots/renewal.rs",
+        "a validated listener only gets other names for its routes and slots",
+    ),
+    (
         "shared/preview/src/resource_changes.rs",
         "parts of two route configurations are compared, and never served",
     ),

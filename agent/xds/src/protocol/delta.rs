@@ -78,7 +78,7 @@ pub fn on_request(
 fn note_initial_versions(state: &mut TypeState, request: &DeltaDiscoveryRequest) {
     state.has_new_initial_versions = true;
     for (name, version) in &request.initial_resource_versions {
-        if state.subscription.wants(name) && name != preload::NAME {
+        if state.subscription.wants(name) && name != preload::listener::NAME {
             state.known.insert(Arc::new(held_by_client(name, version)));
         }
     }

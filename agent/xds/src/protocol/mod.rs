@@ -2,11 +2,12 @@
 
 pub(crate) mod addresses;
 pub mod delta;
+pub(crate) mod filter_chain;
 mod gate;
 pub mod hold;
 pub(crate) mod metadata;
 mod names;
-pub(crate) mod preload;
+mod preload;
 pub mod push;
 pub mod references;
 pub mod rejection;

@@ -15,7 +15,7 @@ use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResourceCha
 use super::slots::state::ProxySlots;
 use crate::cache::{Names, Snapshot};
 use crate::protocol::hold::Hold;
-use crate::protocol::preload::Preload;
+use crate::protocol::preload::state::Preload;
 use crate::protocol::rejection::{self, ParsedNack};
 use crate::protocol::startup::Startup;
 use crate::protocol::subscription::{Subscription, SubscriptionChange};

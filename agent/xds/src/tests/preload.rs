@@ -8,7 +8,7 @@ use gateway_xds::message::encode::encode;
 use gateway_xds::table::{Resource, XdsResources};
 
 use crate::fake_envoy::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, Secret, table};
-use crate::filter_chain::manager_filter;
+use crate::protocol::filter_chain::manager_filter;
 use crate::protocol::stream::XdsVariant;
 
 const NONE: [&str; 0] = [];

@@ -12,7 +12,8 @@ use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use gateway_xds::without_dns_wait;
 use prost::Message as _;
 
-use super::{TrialConfig, secrets};
+use super::request::TrialConfig;
+use super::secrets;
 use crate::protocol::references::may_mention;
 
 /// The field numbers of `Cluster`.

@@ -12,8 +12,9 @@ use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use prost::Message as _;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::{NAME, TrialConfig, secrets};
-use crate::filter_chain::{
+use super::request::{NAME, TrialConfig};
+use super::secrets;
+use crate::protocol::filter_chain::{
     DEFAULT_FILTER_CHAIN, FILTER_CHAINS, encoded_chains, is_udp, manager_filter, manager_with_rds,
 };
 use crate::protocol::references::may_mention;

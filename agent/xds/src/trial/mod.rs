@@ -7,6 +7,7 @@
 mod cluster;
 mod listener;
 pub(crate) mod queue;
+pub(crate) mod request;
 mod secrets;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -15,14 +16,12 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use gateway_xds::message::encode::put_field;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use gateway_xds::{plain_name, with_usual_names};
 
-use self::queue::TrialRequest;
+use self::request::{NAME, TrialConfig, TrialRequest};
 use crate::ledger::Ledger;
-
-/// The name of every trial listener and trial cluster.
-pub const NAME: &str = "envoy-gateway-trial";
 
 /// How long a proxy has for its reply. Envoy doesn't reply about clusters while one is warming.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
@@ -51,17 +50,6 @@ pub struct TrialTarget {
     pub kind: ResourceType,
     /// Its name, with or without hashes.
     pub name: Arc<str>,
-}
-
-/// One listener or cluster that is sent for a trial.
-struct TrialConfig {
-    kind: ResourceType,
-    /// The encoded message, without its name.
-    body: Vec<u8>,
-    /// Equal for configurations that get the same reply.
-    identity: u64,
-    /// The hashes of the routes in it.
-    routes: Vec<u64>,
 }
 
 /// Tries versions of one rejected resource on the proxy that rejected it. It remembers the replies.
@@ -180,20 +168,9 @@ impl Trials {
     }
 }
 
-impl TrialConfig {
-    fn new(kind: ResourceType, body: Vec<u8>) -> Self {
-        Self {
-            kind,
-            identity: xxhash_rust::xxh3::xxh3_64(&body),
-            body,
-            routes: Vec::new(),
-        }
-    }
-}
-
 /// The resource for a listener or cluster without a name.
 fn named(mut body: Vec<u8>) -> Resource {
     const NAME_FIELD: u32 = 1;
-    gateway_xds::message::encode::put_field(&mut body, NAME_FIELD, NAME.as_bytes());
+    put_field(&mut body, NAME_FIELD, NAME.as_bytes());
     Resource::new(NAME, body)
 }

@@ -1,22 +1,12 @@
 //! Sends the trials for one stream, one after the other, and passes on the replies.
 
 use std::collections::VecDeque;
-use std::sync::mpsc;
 
-use gateway_xds::table::{Resource, ResourceType};
+use gateway_xds::table::ResourceType;
 
-use super::NAME;
+use super::request::{NAME, TrialRequest};
 use crate::protocol::push::Push;
 use crate::protocol::stream::XdsStream;
-
-/// A listener or cluster to try.
-#[derive(Debug)]
-pub(crate) struct TrialRequest {
-    pub(crate) kind: ResourceType,
-    pub(crate) resource: Resource,
-    /// Gets the message of the NACK, or `None` for an ACK.
-    pub(crate) reply: mpsc::Sender<Option<String>>,
-}
 
 #[derive(Debug, Default)]
 pub(crate) struct TrialQueue {

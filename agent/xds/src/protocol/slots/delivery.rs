@@ -9,7 +9,7 @@ use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, Delt
 use gateway_xds::filter_slots::{SlotContent, SlotFilter, SlotPlan, StateLoss};
 use gateway_xds::table::{Resource, ResourceType};
 
-use super::pinning::{Keys, Pin};
+use super::pin::{Keys, Pin};
 use super::state::RouteSlots;
 use super::version;
 use crate::cache::Snapshot;

@@ -9,7 +9,7 @@ use gateway_xds::filter_slots::{Renewals, SLOT_TYPE_URL, refusing_filter, slot_r
 use gateway_xds::message::encode::put_field;
 use gateway_xds::table::Resource;
 
-use super::pinning::{Keys, Pin};
+use super::pin::{Keys, Pin};
 use super::version;
 use crate::cache::Snapshot;
 use crate::protocol::hold::Hold;

@@ -20,7 +20,7 @@ use gateway_xds::{MetadataScope, WireCache, usual_name};
 use proptest::prelude::*;
 use prost::Message as _;
 
-use super::pinning::Pin;
+use super::pin::Pin;
 use super::version;
 use crate::cache::Snapshot;
 use crate::fake_envoy::{FakeEnvoy, RETENTION};

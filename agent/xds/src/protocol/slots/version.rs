@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 use gateway_xds::table::Resource;
 
-use super::pinning::Pin;
+use super::pin::Pin;
 
 /// The version of a slot that has the refusing filter.
 pub(super) const FREE: &str = "free";
