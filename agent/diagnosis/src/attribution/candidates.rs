@@ -79,11 +79,9 @@ pub(super) fn find_candidates(
     for (kind, key) in objects_in_fleet(context, &target.ir_key) {
         match resources.get(&kind, &key) {
             // A quarantined policy adds nothing, but a quarantined Route may have other rules.
-            Some(AnyObject::Raw(policy)) => {
-                if policy.metadata.refused.is_none() && policy.id.kind != RawKind::Extension {
-                    policies.push(policy);
-                }
-            }
+            Some(AnyObject::Raw(policy)) if policy.metadata.refused.is_some() => {}
+            Some(AnyObject::Raw(policy)) if policy.id.kind == RawKind::Extension => {}
+            Some(AnyObject::Raw(policy)) => policies.push(policy),
             Some(route) => candidates.push(Candidate::new(route)),
             None => {}
         }

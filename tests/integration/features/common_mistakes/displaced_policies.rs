@@ -1,7 +1,5 @@
 //! What `analyze` and `diff` report if a policy overrides another one and removes one of its checks.
 
-#![expect(clippy::unwrap_used, reason = "a failed setup fails the test")]
-
 use gateway_pipeline_tests::samples::upstream_fixes::object;
 use gateway_plugin_input::exit::Exit;
 use gateway_tests::certificates::{TestCa, secret};
@@ -93,7 +91,8 @@ fn each_check_of_a_security_policy_is_a_finding_until_the_route_merges_it() {
 fn lost_check_is_reported_at_the_level_that_drops_it_unless_that_is_an_exemption() {
     let merged = &*format!("{MERGE}, {CORS}");
     let public = &*format!("{CORS}, {EVERYONE}");
-    let cases: [(&[(Place, &str)], &[&str]); 12] = [
+    type Policies<'p> = &'p [(Place, &'p str)];
+    let cases: [(Policies<'_>, &[&str]); 12] = [
         (&[(ON_GATEWAY, LISTED), (ON_ROUTE, CORS)], &[MERGE, "to be public"]),
         (&[(ON_LISTENER, JWT), (ON_RULE, CORS)], &[MERGE]),
         (&[(ON_GATEWAY, JWT), (ON_LISTENER, LISTED)], &["copy `jwt`"]),
