@@ -6,8 +6,13 @@
 mod cel;
 #[path = "../../../shared/ir/src/values/formatter_commands.rs"]
 mod formatter_commands;
+#[expect(dead_code, reason = "CEL only checks the syntax of its patterns")]
+#[path = "../../../shared/ir/src/values/re2.rs"]
+mod re2;
 #[path = "../../../shared/ir/src/values/substitution_format.rs"]
 mod substitution_format;
+#[path = "../../../shared/ir/src/values/unicode_groups.rs"]
+mod unicode_groups;
 
 use gateway_fuzz::sometimes_enlarged;
 use substitution_format::{SubstitutionFormat, check_body_format, check_log_format};
