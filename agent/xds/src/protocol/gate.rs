@@ -166,6 +166,13 @@ impl XdsStream {
             }
         }
 
+        for name in self.clusters_with_rejected_parts(snapshot) {
+            if self.has_namesake(name) {
+                let because = HoldReason::ClusterRejected(Arc::clone(name));
+                unready.insert(Arc::clone(name), Hold::on_update(because, None));
+            }
+        }
+
         // One of these suspects was rejected, and the others are resent shortly.
         for group in &clusters.suspects {
             let until = group.since + limit;
@@ -177,6 +184,28 @@ impl XdsStream {
             }
         }
         unready
+    }
+
+    /// The clusters whose first endpoints or secrets the proxy has rejected. It acknowledges them all the same, and fails
+    /// their requests.
+    fn clusters_with_rejected_parts<'s>(&self, snapshot: &'s Snapshot) -> Vec<&'s Arc<str>> {
+        let clusters = snapshot.table.of(ResourceType::Cluster);
+        let mut found = Vec::new();
+        for endpoints in self.never_accepted(ResourceType::Endpoints) {
+            found.extend(clusters.by_usual_name(usual_name(endpoints)));
+        }
+        for secret in self.never_accepted(ResourceType::Secret) {
+            found.extend(clusters.iter().filter(|cluster| may_mention(&cluster.body, secret)));
+        }
+        found.into_iter().map(|cluster| &cluster.name).collect()
+    }
+
+    /// The resources of `kind` that the proxy has rejected, and has in no other version.
+    fn never_accepted(&self, kind: ResourceType) -> impl Iterator<Item = &Arc<str>> {
+        self.types.get(&kind).into_iter().flat_map(|state| {
+            let rejected = state.rejected.keys();
+            rejected.filter(|name| state.known.get(name).is_none())
+        })
     }
 
     /// Whether the proxy acknowledged the endpoints of the cluster `name`, or it has none to wait for.

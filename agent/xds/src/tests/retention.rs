@@ -109,6 +109,21 @@ fn rejected_replacement_of_a_cluster_leaves_the_old_routes_and_cluster() {
 }
 
 #[test]
+fn replacement_of_a_cluster_with_rejected_endpoints_leaves_the_old_routes() {
+    let mut proxy = running();
+    proxy.publish(&lines(&version("r~1", B)));
+    proxy.subscribe(Endpoints, &[A, B]);
+    assert_eq!(proxy.ack(Cluster), NONE);
+    assert_eq!(proxy.nack(Endpoints, "malformed"), NONE);
+    assert_eq!(proxy.wait(RETENTION * 5), NONE);
+
+    let mut corrected = version("r~1", B);
+    corrected[1] = format!("endpoints {B} corrected");
+    assert_eq!(proxy.publish(&lines(&corrected)), [format!("endpoints +{B}")]);
+    assert_eq!(proxy.ack(Endpoints), ["route +r~1"]);
+}
+
+#[test]
 fn routes_wait_beyond_the_limit_until_a_replacement_has_its_endpoints() {
     let mut proxy = running();
     proxy.publish(&lines(&version("r~1", B)));
