@@ -435,7 +435,7 @@ mod tests {
 
     fn rejected() -> Report {
         let finding = findings::REJECTED
-            .found(subject(), "spec.rules[1].matches[0].path.value (proven)")
+            .found(subject(), "spec.rules[1].matches[0].path.value (likely)")
             .fact("proxy", "envoy-infra-edge-5d9c7-x2k, 14 s ago; it keeps what it had")
             .fact("Envoy", "missing closing ): a(")
             .fix("correct the regular expression; then `kubectl gateway status httproute/checkout -n shop`");
@@ -470,7 +470,7 @@ mod tests {
     #[test]
     fn report_begins_with_verdict_cause_and_fix_and_then_has_the_layers() {
         let want = "\
-✗ HTTPRoute shop/checkout has not reached all proxies: spec.rules[1].matches[0].path.value (proven) (EGX-4102)
+✗ HTTPRoute shop/checkout has not reached all proxies: spec.rules[1].matches[0].path.value (likely) (EGX-4102)
     fix        correct the regular expression; then
                `kubectl gateway status httproute/checkout -n shop`
 

@@ -533,17 +533,20 @@ fn rejected_problem(
     }
 }
 
-/// The problem on the object that caused a NACK.
+/// The problem on the object that a NACK points to. Only the agent's search proves a culprit, and then quarantines it.
 fn culprit_problem(culprit: Culprit) -> Problem {
-    let Culprit { object, path, proven } = culprit;
-    let certainty = if proven { "proven" } else { "likely" };
+    let Culprit {
+        object,
+        path,
+        proven: _,
+    } = culprit;
     match path {
         Some(path) => catalogue::REJECTED
-            .problem(object.clone(), format!("{path} of {object} ({certainty})"))
+            .problem(object.clone(), format!("{path} of {object} (likely)"))
             .fix(format!("correct `{path}` of {object}; see the NACK message above"))
             .at(path),
         None => catalogue::REJECTED
-            .problem(object.clone(), format!("{object} ({certainty})"))
+            .problem(object.clone(), format!("{object} (likely)"))
             .fix(format!("correct {object}; see the NACK message above")),
     }
 }
