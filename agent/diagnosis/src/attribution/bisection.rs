@@ -10,17 +10,17 @@ use gateway_agent_xds::trial::TrialResult;
 
 /// How one culprit is closed, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Closure {
+pub(super) struct CulpritClosing {
     /// The index among the candidate's ways to close it.
     pub(super) way: usize,
     pub(super) error: String,
 }
 
 /// By the index of the candidate.
-pub(super) type Culprits = BTreeMap<usize, Closure>;
+pub(super) type Culprits = BTreeMap<usize, CulpritClosing>;
 
 /// The candidates of a search, and the proxy that judges them.
-pub(super) trait Judge {
+pub(super) trait SelectionJudge {
     type Error;
 
     /// In how many ways the `candidate` can be closed. The first closes the least, and the last is always accepted.
@@ -32,7 +32,7 @@ pub(super) trait Judge {
 
 /// The culprits among `count` candidates, which are rejected together with `error`. None if the cause is elsewhere. The
 /// `likely` ones only shorten the search.
-pub(super) fn find_culprits<J: Judge>(
+pub(super) fn find_culprits<J: SelectionJudge>(
     judge: &mut J,
     count: usize,
     likely: &BTreeSet<usize>,
@@ -63,7 +63,7 @@ pub(super) fn find_culprits<J: Judge>(
 
 /// The first candidate of `range` with which the list is rejected, and the error. The list is accepted up to the start
 /// of the range, and rejected with `error` up to its end. It is cut at `cuts` first.
-fn first_rejected<J: Judge>(
+fn first_rejected<J: SelectionJudge>(
     judge: &mut J,
     mut range: std::ops::Range<usize>,
     cuts: &BTreeSet<usize>,
@@ -86,11 +86,16 @@ fn first_rejected<J: Judge>(
 }
 
 /// Adds `culprit` to `culprits`, closed in the first way that is accepted.
-fn close<J: Judge>(judge: &mut J, culprit: usize, error: String, culprits: &mut Culprits) -> Result<(), J::Error> {
+fn close<J: SelectionJudge>(
+    judge: &mut J,
+    culprit: usize,
+    error: String,
+    culprits: &mut Culprits,
+) -> Result<(), J::Error> {
     let ways = judge.ways_to_close(culprit);
     for way in 0..ways {
         let error = error.clone();
-        culprits.insert(culprit, Closure { way, error });
+        culprits.insert(culprit, CulpritClosing { way, error });
         if way + 1 == ways || judge.judge(culprit + 1, culprits)? == TrialResult::Accepted {
             break;
         }
@@ -99,15 +104,19 @@ fn close<J: Judge>(judge: &mut J, culprit: usize, error: String, culprits: &mut 
 }
 
 /// Drops the candidates that are only rejected without a later one, such as a patch that repairs them.
-fn without_innocent<J: Judge>(judge: &mut J, count: usize, mut culprits: Culprits) -> Result<Culprits, J::Error> {
+fn without_innocent<J: SelectionJudge>(
+    judge: &mut J,
+    count: usize,
+    mut culprits: Culprits,
+) -> Result<Culprits, J::Error> {
     let suspects: Vec<usize> = culprits.keys().copied().collect();
     for suspect in suspects {
         // Without any culprit, the list is known to be rejected.
         if culprits.len() > 1
-            && let Some(closure) = culprits.remove(&suspect)
+            && let Some(closing) = culprits.remove(&suspect)
             && judge.judge(count, &culprits)? != TrialResult::Accepted
         {
-            culprits.insert(suspect, closure);
+            culprits.insert(suspect, closing);
         }
     }
     Ok(culprits)
@@ -125,7 +134,7 @@ mod tests {
         trials: usize,
     }
 
-    impl<F: Fn(&dyn Fn(usize) -> bool) -> bool> Judge for Model<F> {
+    impl<F: Fn(&dyn Fn(usize) -> bool) -> bool> SelectionJudge for Model<F> {
         type Error = Infallible;
 
         fn ways_to_close(&self, _: usize) -> usize {

@@ -33,24 +33,58 @@ pub(super) struct Candidate {
     pub(super) previous: Option<AnyObject>,
 }
 
+/// What a mark of rejection closes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ClosedPart {
+    /// This rule responds with 500.
+    Rule(usize),
+    /// All that the object covers responds with 500.
+    Object,
+    /// This rule is left out. Its matches are rejected, so it can't respond with 500.
+    Matches(usize),
+    /// All rules are left out.
+    Spec,
+}
+
+impl ClosedPart {
+    /// The path of the mark.
+    pub(super) fn path(self) -> String {
+        match self {
+            Self::Rule(rule) => format!("spec.rules[{rule}]"),
+            Self::Object => String::new(),
+            Self::Matches(rule) => format!("spec.rules[{rule}].matches"),
+            Self::Spec => "spec".to_owned(),
+        }
+    }
+
+    /// Whether a mark at the `field` of a Route closes just this part.
+    pub(super) fn is_closed_by(self, field: &str) -> bool {
+        let is_in = |part: Self| field.starts_with(&part.path());
+        match self {
+            Self::Rule(rule) => is_in(self) && !is_in(Self::Matches(rule)),
+            Self::Matches(_) => is_in(self),
+            Self::Object | Self::Spec => false,
+        }
+    }
+}
+
 impl Candidate {
     const fn new(object: AnyObject) -> Self {
         Self { object, previous: None }
     }
 
-    /// The paths at which the object can be marked as rejected, from the one that closes the least. A rule whose
-    /// matches are rejected can't respond with 500, and is left out.
-    pub(super) fn ways_to_close(&self) -> Vec<String> {
+    /// The parts at which the object can be marked as rejected, from the one that closes the least.
+    pub(super) fn ways_to_close(&self) -> Vec<ClosedPart> {
         let rules = match &self.object {
             AnyObject::HttpRoute(route) => route.spec.rules.len(),
             AnyObject::GrpcRoute(route) => route.spec.rules.len(),
-            _ => return vec![String::new()],
+            _ => return vec![ClosedPart::Object],
         };
-        let mut paths: Vec<String> = (0..rules).map(|rule| format!("spec.rules[{rule}]")).collect();
-        paths.push(String::new());
-        paths.extend((0..rules).map(|rule| format!("spec.rules[{rule}].matches")));
-        paths.push("spec".to_owned());
-        paths
+        let mut parts: Vec<ClosedPart> = (0..rules).map(ClosedPart::Rule).collect();
+        parts.push(ClosedPart::Object);
+        parts.extend((0..rules).map(ClosedPart::Matches));
+        parts.push(ClosedPart::Spec);
+        parts
     }
 }
 

@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{debug, error, warn};
 
 use self::history::{History, NackedResource, RejectingNodes, nacked_resources};
-use self::search::{Search, SearchResult};
+use self::search::{CulpritSearch, SearchResult};
 
 /// How long a fleet has no search after one that failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -64,7 +64,7 @@ pub async fn run(
         attribution.history.record_nacks(nacked.keys());
 
         while let Some((resource, target)) = attribution.begin_search(&nacked, &translated) {
-            let search = Search {
+            let search = CulpritSearch {
                 target,
                 accepted: attribution.history.accepted(&resource, &ledger).cloned(),
                 translated: Arc::clone(&translated),
@@ -76,7 +76,7 @@ pub async fn run(
     }
 }
 
-async fn run_search(resource: NackedResource, search: Search) -> (NackedResource, SearchResult) {
+async fn run_search(resource: NackedResource, search: CulpritSearch) -> (NackedResource, SearchResult) {
     let result = match tokio::task::spawn_blocking(move || search.run()).await {
         Ok(result) => result,
         Err(broken) => {

@@ -16,11 +16,11 @@ use gateway_reports::layers::nack::culprit;
 use gateway_resources::Resources;
 use gateway_xds::table::XdsResources;
 
-use super::bisection::{Closure, Culprits, Judge, find_culprits};
-use super::candidates::{Candidate, changed_since, find_candidates};
+use super::bisection::{CulpritClosing, Culprits, SelectionJudge, find_culprits};
+use super::candidates::{Candidate, ClosedPart, changed_since, find_candidates};
 
 /// What a search starts from.
-pub(super) struct Search {
+pub(super) struct CulpritSearch {
     pub(super) target: TrialTarget,
     /// The objects from which proxies last accepted the resource, if they are known.
     pub(super) accepted: Option<Resources>,
@@ -36,7 +36,7 @@ pub(super) enum SearchResult {
     Culprits(Vec<QuarantinedObject>),
     /// The cause has been corrected, or a trial doesn't show it, as with a port that is in use.
     NotReproduced,
-    /// The proxy rejects the resource whichever objects are closed.
+    /// The proxy rejects the resource whichever objects are closed, or there is no trial for it.
     Unexplained,
     NoReply,
 }
@@ -63,7 +63,7 @@ struct Selections<'s> {
     candidates: Vec<Candidate>,
 }
 
-impl Search {
+impl CulpritSearch {
     /// Runs the search on this thread.
     pub(super) fn run(self) -> SearchResult {
         match self.find() {
@@ -85,7 +85,16 @@ impl Search {
             trials: Trials::new(self.ledger.clone(), self.target.clone(), &snapshot.wire),
             candidates: Vec::new(),
         };
-        let TrialResult::Rejected(error) = selections.judge(0, &Culprits::new())? else {
+        if selections.trials.has_no_trial(&snapshot.wire) {
+            return Ok(SearchResult::Unexplained);
+        }
+        // The snapshot has the changes of extension servers, which no selection gets.
+        let with_all_objects = if outcome.resources.hook_responses().is_empty() {
+            selections.trials.judge(&snapshot.wire)?
+        } else {
+            selections.judge(0, &Culprits::new())?
+        };
+        let TrialResult::Rejected(error) = with_all_objects else {
             return Ok(SearchResult::NotReproduced);
         };
 
@@ -103,8 +112,8 @@ impl Search {
 
         let mut quarantined = Vec::new();
         for (index, candidate) in selections.candidates.iter().enumerate() {
-            if let Some(closure) = culprits.get(&index) {
-                quarantined.extend(self.quarantine_entry(candidate, closure, &context));
+            if let Some(closing) = culprits.get(&index) {
+                quarantined.extend(self.quarantine_entry(candidate, closing, &context));
             }
         }
         Ok(if quarantined.is_empty() {
@@ -126,24 +135,21 @@ impl Search {
     fn quarantine_entry(
         &self,
         candidate: &Candidate,
-        closure: &Closure,
+        closing: &CulpritClosing,
         context: &ExplainContext<'_>,
     ) -> Option<QuarantinedObject> {
         let Candidate { object, previous } = candidate;
         let ir_key = &self.target.ir_key;
-        let mut refusal = refusal(candidate, closure);
+        let mut refusal = refusal(candidate, closing);
 
         // Envoy's message may show the field. It must not close more or less than the trial did.
-        if let Some(quoted) = culprit(context, ir_key, &closure.error)
+        if let Some(quoted) = culprit(context, ir_key, &closing.error)
             && quoted.object.kind == object.kind()
             && quoted.object.object_key() == object.key()
             && let Some(path) = quoted.path
+            && (closed_part(candidate, closing).is_closed_by(&path) || matches!(object, AnyObject::Raw(_)))
         {
-            let is_in_rule = refusal.path.starts_with("spec.rules[") && path.starts_with(&refusal.path);
-            let closes_the_same = is_in_rule && path.contains(".matches") == refusal.path.contains(".matches");
-            if closes_the_same || matches!(object, AnyObject::Raw(_)) {
-                refusal.path = path;
-            }
+            refusal.path = path;
         }
 
         Some(QuarantinedObject {
@@ -158,7 +164,7 @@ impl Search {
     }
 }
 
-impl Judge for Selections<'_> {
+impl SelectionJudge for Selections<'_> {
     type Error = NoResult;
 
     fn ways_to_close(&self, candidate: usize) -> usize {
@@ -169,14 +175,14 @@ impl Judge for Selections<'_> {
     fn judge(&mut self, included: usize, culprits: &Culprits) -> Result<TrialResult, NoResult> {
         let mut resources = self.outcome.resources.clone();
         for (index, candidate) in self.candidates.iter().enumerate() {
-            let closure = culprits.get(&index);
-            if index < included && closure.is_none() {
+            let closing = culprits.get(&index);
+            if index < included && closing.is_none() {
                 continue;
             }
-            match (&candidate.previous, closure) {
+            match (&candidate.previous, closing) {
                 (Some(previous), _) => resources.insert(previous.clone()),
-                (None, Some(closure)) => {
-                    resources.insert(candidate.object.clone().with_rejection(refusal(candidate, closure)));
+                (None, Some(closing)) => {
+                    resources.insert(candidate.object.clone().with_rejection(refusal(candidate, closing)));
                 }
                 // A closed policy would hide the mistakes of the Routes that it covers.
                 (None, None) => resources.remove(&candidate.object),
@@ -208,14 +214,15 @@ impl Selections<'_> {
     }
 }
 
-/// The mark that closes `candidate` as `closure` says.
-fn refusal(candidate: &Candidate, closure: &Closure) -> AdmissionError {
+fn closed_part(candidate: &Candidate, closing: &CulpritClosing) -> ClosedPart {
+    let parts = candidate.ways_to_close();
+    parts.get(closing.way).copied().unwrap_or(ClosedPart::Object)
+}
+
+/// The mark that closes `candidate` as `closing` says.
+fn refusal(candidate: &Candidate, closing: &CulpritClosing) -> AdmissionError {
     AdmissionError {
-        path: candidate
-            .ways_to_close()
-            .into_iter()
-            .nth(closure.way)
-            .unwrap_or_default(),
-        message: format!("rejected by Envoy: {}", closure.error),
+        path: closed_part(candidate, closing).path(),
+        message: format!("rejected by Envoy: {}", closing.error),
     }
 }

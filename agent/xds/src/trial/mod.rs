@@ -100,6 +100,15 @@ impl Trials {
         Ok(TrialResult::Accepted)
     }
 
+    /// Whether `table` has the target, and no trial can show what is wrong with it, as with a generic secret.
+    pub fn has_no_trial(&self, table: &XdsResources) -> bool {
+        let mut names = table
+            .of(self.target.kind)
+            .iter()
+            .map(|resource| plain_name(&resource.name));
+        names.any(|name| name == plain_name(&self.target.name)) && self.configs(&table.without_slots()).is_empty()
+    }
+
     /// What must be accepted for the target in `table`. Without some objects it may have another name, so resources
     /// with new names are tried too.
     fn configs(&self, table: &XdsResources) -> Vec<TrialConfig> {

@@ -7,7 +7,7 @@ use std::time::Instant;
 use gateway_xds::table::{Resource, ResourceType};
 
 use super::listener::{NAME, PreloadChain, preload_chain, preload_listener};
-use super::state::{ListenerVersions, Phase};
+use super::state::{ListenerVersions, PreloadPhase};
 use crate::cache::Snapshot;
 use crate::protocol::filter_chain::{encoded_chains, is_udp};
 use crate::protocol::gate::BUSY_LIMIT;
@@ -28,19 +28,19 @@ impl XdsStream {
             return;
         }
         self.preload.phase = match versions.get(NAME) {
-            Some(version) if *version == preload_listener(Vec::new()).version_info() => Phase::BeforeStart,
-            Some(_) => Phase::Loading(ListenerVersions::new()),
-            None if versions.is_empty() => Phase::BeforeStart,
-            None => Phase::Absent,
+            Some(version) if *version == preload_listener(Vec::new()).version_info() => PreloadPhase::BeforeStart,
+            Some(_) => PreloadPhase::Loading(ListenerVersions::new()),
+            None if versions.is_empty() => PreloadPhase::BeforeStart,
+            None => PreloadPhase::Absent,
         };
     }
 
     /// The response that must come before the first listeners of a starting proxy.
     pub(crate) fn delay_start(&mut self, now: Instant) -> Option<Push> {
-        if self.preload.phase != Phase::BeforeStart || self.snapshot.is_none() {
+        if self.preload.phase != PreloadPhase::BeforeStart || self.snapshot.is_none() {
             return None;
         }
-        self.preload.phase = Phase::DelayingStart(now);
+        self.preload.phase = PreloadPhase::DelayingStart(now);
         self.send_preload(Some(preload_listener(Vec::new())))
     }
 
@@ -48,7 +48,7 @@ impl XdsStream {
     pub(crate) fn poll_preload(&mut self, now: Instant) -> Option<Push> {
         let snapshot = Arc::clone(self.snapshot.as_ref()?);
         self.preload.deadline = None;
-        if let Phase::DelayingStart(since) = self.preload.phase {
+        if let PreloadPhase::DelayingStart(since) = self.preload.phase {
             self.preload.deadline = self.start_delay_end(since).filter(|until| now < *until);
             if self.preload.deadline.is_some() {
                 return None;
@@ -57,14 +57,14 @@ impl XdsStream {
 
         let waiting = self.listeners_to_preload(&snapshot);
         if waiting.is_empty() {
-            let was_absent = std::mem::take(&mut self.preload.phase) == Phase::Absent;
+            let was_absent = std::mem::take(&mut self.preload.phase) == PreloadPhase::Absent;
             return if was_absent { None } else { self.send_preload(None) };
         }
 
         let versions = waiting
             .iter()
             .map(|listener| (Arc::clone(&listener.name), listener.version));
-        let phase = Phase::Loading(versions.collect());
+        let phase = PreloadPhase::Loading(versions.collect());
         if phase == self.preload.phase {
             return None;
         }
@@ -80,7 +80,10 @@ impl XdsStream {
     /// The holds on the changed listeners that need a route configuration or secret which the proxy hasn't requested.
     pub(in crate::protocol) fn wait_for_preload(&self, snapshot: &Snapshot) -> BTreeMap<Arc<str>, Hold> {
         let mut holds = BTreeMap::new();
-        let is_starting = matches!(self.preload.phase, Phase::BeforeStart | Phase::DelayingStart(_));
+        let is_starting = matches!(
+            self.preload.phase,
+            PreloadPhase::BeforeStart | PreloadPhase::DelayingStart(_)
+        );
         let Some(listeners) = self.types.get(&ResourceType::Listener) else {
             return holds;
         };
@@ -128,7 +131,8 @@ impl XdsStream {
             return waiting;
         };
         for (name, hold) in &listeners.held {
-            let is_loading = matches!(&self.preload.phase, Phase::Loading(versions) if versions.contains_key(name));
+            let is_loading =
+                matches!(&self.preload.phase, PreloadPhase::Loading(versions) if versions.contains_key(name));
             if is_loading || hold.because == HoldReason::NotPreloaded {
                 waiting.extend(snapshot.table.of(ResourceType::Listener).get(name).cloned());
             }

@@ -8,7 +8,7 @@ use gateway_xds::table::Resource;
 
 #[derive(Debug, Default)]
 pub(in crate::protocol) struct Preload {
-    pub(super) phase: Phase,
+    pub(super) phase: PreloadPhase,
     /// The nonce of the response that the proxy has yet to reply to.
     pub(super) in_flight: Option<String>,
     /// When the start of the proxy is no longer delayed.
@@ -16,7 +16,7 @@ pub(in crate::protocol) struct Preload {
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) enum Phase {
+pub(super) enum PreloadPhase {
     #[default]
     Absent,
     /// The proxy has no listeners yet.
@@ -32,7 +32,7 @@ pub(super) type ListenerVersions = BTreeMap<Arc<str>, u64>;
 impl Preload {
     /// Whether the proxy has replied to a preload listener for this version of `listener`.
     pub(super) fn has_loaded(&self, listener: &Resource) -> bool {
-        let Phase::Loading(versions) = &self.phase else {
+        let PreloadPhase::Loading(versions) = &self.phase else {
             return false;
         };
         self.in_flight.is_none() && versions.get(&listener.name) == Some(&listener.version)

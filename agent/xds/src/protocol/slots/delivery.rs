@@ -9,7 +9,7 @@ use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, Delt
 use gateway_xds::filter_slots::{SlotContent, SlotFilter, SlotPlan, StateLoss};
 use gateway_xds::table::{Resource, ResourceType};
 
-use super::pin::{Keys, Pin};
+use super::pin::{KeyFreshness, SlotPin};
 use super::state::RouteSlots;
 use super::version;
 use crate::cache::Snapshot;
@@ -178,7 +178,7 @@ impl XdsStream {
             let version = slot.filter.as_ref().map(|filter| filter.version);
             if used.names(index) {
                 slot.unused_since = None;
-                slot.keys = Keys::Current;
+                slot.keys = KeyFreshness::Current;
                 contents.push(SlotContent::InUse(version));
             } else if slot.is_pinned() {
                 let next_change = slot.follow_retirement(table, plan, self.retention.drain_time, now);
@@ -233,9 +233,9 @@ impl XdsStream {
                 if current.body.is_empty() {
                     *current = resource();
                 }
-                if slot.pin == Pin::Unknown {
+                if slot.pin == SlotPin::Unknown {
                     // Only the version changes, so that it tells later streams whether the slot is pinned.
-                    self.slots.send(&[name], Some(&resource()), &Pin::of(filter));
+                    self.slots.send(&[name], Some(&resource()), &SlotPin::of(filter));
                 } else if slot.in_flight.is_none() {
                     continue;
                 }
@@ -244,7 +244,7 @@ impl XdsStream {
                 match gate.holds_filter(&filter.config) {
                     Some(for_cluster) => hold = Some(for_cluster.clone()),
                     // Each has a response of its own, so that a rejection is about one filter.
-                    None => self.slots.send(&[name], Some(&resource()), &Pin::of(filter)),
+                    None => self.slots.send(&[name], Some(&resource()), &SlotPin::of(filter)),
                 }
             }
             hold.get_or_insert_with(|| wait_for(filter));
@@ -275,7 +275,7 @@ impl XdsStream {
             }
         }
         if !names.is_empty() {
-            self.slots.send(&names, None, &Pin::None);
+            self.slots.send(&names, None, &SlotPin::None);
         }
     }
 }

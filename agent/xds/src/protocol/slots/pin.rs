@@ -6,7 +6,7 @@ use gateway_xds::filter_slots::SlotFilter;
 
 /// Whether a slot must keep its filter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) enum Pin {
+pub(super) enum SlotPin {
     /// The slot can take another filter.
     #[default]
     None,
@@ -16,7 +16,7 @@ pub(super) enum Pin {
     Unknown,
 }
 
-impl Pin {
+impl SlotPin {
     pub(super) fn of(filter: &SlotFilter) -> Self {
         if filter.key_servers.is_empty() {
             Self::None
@@ -28,7 +28,7 @@ impl Pin {
 
 /// Whether routes may return to a pinned filter. Its keys never expire, so they have to be as recent as if it had served.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Keys {
+pub(super) enum KeyFreshness {
     #[default]
     Current,
     /// The proxy has just reported the filter.

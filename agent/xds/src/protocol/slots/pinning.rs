@@ -11,12 +11,12 @@ use std::time::{Duration, Instant};
 use gateway_xds::filter_slots::{SlotContent, SlotPlan};
 use gateway_xds::table::{ResourceType, XdsResources};
 
-use super::pin::{Keys, Pin};
+use super::pin::{KeyFreshness, SlotPin};
 use super::state::Slot;
 
 impl Slot {
     pub(super) fn is_pinned(&self) -> bool {
-        self.pin != Pin::None
+        self.pin != SlotPin::None
     }
 
     /// Advances a pinned slot that no route names to `now`. Returns when it has to be advanced again.
@@ -29,9 +29,9 @@ impl Slot {
     ) -> Option<Instant> {
         let version = self.filter.as_ref()?.version;
         let drained_at = self.unused_since.get_or_insert(now).checked_add(drain_time)?;
-        let Pin::Downloads(key_servers) = &self.pin else {
+        let SlotPin::Downloads(key_servers) = &self.pin else {
             // An unknown filter keeps all reported clusters in use, which has to end.
-            self.keys = Keys::Outdated;
+            self.keys = KeyFreshness::Outdated;
             if now < drained_at {
                 return Some(drained_at);
             }
@@ -41,20 +41,20 @@ impl Slot {
 
         let clusters = table.of(ResourceType::Cluster);
         let lacks_server = key_servers.iter().any(|name| clusters.get(name).is_none());
-        if self.keys == Keys::Unchecked {
+        if self.keys == KeyFreshness::Unchecked {
             // If the filter is needed again, its servers may have returned with it.
             let is_needed = plan.filters().iter().any(|filter| filter.version == version);
             self.keys = if lacks_server || is_needed {
-                Keys::Outdated
+                KeyFreshness::Outdated
             } else {
-                Keys::Current
+                KeyFreshness::Current
             };
         }
-        if lacks_server && self.keys == Keys::Current {
+        if lacks_server && self.keys == KeyFreshness::Current {
             if now < drained_at {
                 return Some(drained_at);
             }
-            self.keys = Keys::Outdated;
+            self.keys = KeyFreshness::Outdated;
         }
         None
     }
@@ -62,7 +62,7 @@ impl Slot {
     /// What a pinned slot that no route names offers to an assignment.
     pub(super) fn retired_content(&self) -> SlotContent {
         match &self.filter {
-            Some(filter) if self.keys == Keys::Current => SlotContent::Pinned(Some(filter.version)),
+            Some(filter) if self.keys == KeyFreshness::Current => SlotContent::Pinned(Some(filter.version)),
             _ => SlotContent::Pinned(None),
         }
     }

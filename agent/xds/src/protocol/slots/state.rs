@@ -9,7 +9,7 @@ use gateway_xds::filter_slots::{Renewals, SLOT_TYPE_URL, refusing_filter, slot_r
 use gateway_xds::message::encode::put_field;
 use gateway_xds::table::Resource;
 
-use super::pin::{Keys, Pin};
+use super::pin::{KeyFreshness, SlotPin};
 use super::version;
 use crate::cache::Snapshot;
 use crate::protocol::hold::Hold;
@@ -47,10 +47,10 @@ pub(super) struct Slot {
     pub(super) in_flight: Option<u64>,
     /// Since when no route has named its filter.
     pub(super) unused_since: Option<Instant>,
-    pub(super) pin: Pin,
+    pub(super) pin: SlotPin,
     /// The pin that applies if the proxy rejects what is in flight.
-    pin_before: Pin,
-    pub(super) keys: Keys,
+    pin_before: SlotPin,
+    pub(super) keys: KeyFreshness,
 }
 
 impl Slot {
@@ -58,7 +58,7 @@ impl Slot {
     fn reported(name: &Arc<str>, version: &str) -> Self {
         let (version, pin) = version::parse_slot(version);
         let mut body = Vec::new();
-        if let Pin::Downloads(clusters) = &pin {
+        if let SlotPin::Downloads(clusters) = &pin {
             for cluster in clusters {
                 put_field(&mut body, 1, cluster.as_bytes());
             }
@@ -71,7 +71,7 @@ impl Slot {
         Self {
             filter: filter.map(Arc::new),
             pin,
-            keys: Keys::Unchecked,
+            keys: KeyFreshness::Unchecked,
             ..Self::default()
         }
     }
@@ -155,7 +155,7 @@ impl ProxySlots {
 
     /// Queues one response that puts `filter` into the slots `names`, or frees them. It skips those that are pinned to
     /// another filter.
-    pub(super) fn send(&mut self, names: &[&Arc<str>], filter: Option<&Arc<Resource>>, pin: &Pin) {
+    pub(super) fn send(&mut self, names: &[&Arc<str>], filter: Option<&Arc<Resource>>, pin: &SlotPin) {
         self.last_nonce += 1;
         let (version, config) = match filter {
             Some(filter) => (version::of_slot(filter, pin), filter.body.clone()),

@@ -20,7 +20,7 @@ use gateway_xds::{MetadataScope, WireCache, usual_name};
 use proptest::prelude::*;
 use prost::Message as _;
 
-use super::pin::Pin;
+use super::pin::SlotPin;
 use super::version;
 use crate::cache::Snapshot;
 use crate::fake_envoy::{FakeEnvoy, RETENTION};
@@ -439,7 +439,7 @@ fn slots_of_an_earlier_build_are_pinned_unless_the_snapshot_shows_their_filter()
     proxy.rest();
 
     let pins = proxy.slots.values().map(|(version, _)| version::parse_slot(version));
-    let unknown = pins.filter(|(_, pin)| *pin == Pin::Unknown);
+    let unknown = pins.filter(|(_, pin)| *pin == SlotPin::Unknown);
     assert_eq!((unknown.count(), proxy.downloading(), proxy.drains), (2, 1, 0));
     assert!(proxy.clusters().is_empty());
 }
@@ -448,12 +448,12 @@ fn slots_of_an_earlier_build_are_pinned_unless_the_snapshot_shows_their_filter()
 fn version_of_a_slot_shows_its_pin_and_one_of_another_control_plane_is_pinned() {
     let filter = Resource::new("filter", "config");
     let servers = BTreeSet::from(["a/b~~0123456789ab".to_owned(), "c_443".to_owned()]);
-    for pin in [Pin::None, Pin::Downloads(servers), Pin::Unknown] {
+    for pin in [SlotPin::None, SlotPin::Downloads(servers), SlotPin::Unknown] {
         let parsed = version::parse_slot(&version::of_slot(&filter, &pin));
         assert_eq!(parsed, (Some(filter.version), pin));
     }
     for foreign in ["", "+", "version 1"] {
-        assert_eq!(version::parse_slot(foreign), (None, Pin::Unknown));
+        assert_eq!(version::parse_slot(foreign), (None, SlotPin::Unknown));
     }
 }
 

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 use gateway_xds::table::Resource;
 
-use super::pin::Pin;
+use super::pin::SlotPin;
 
 /// The version of a slot that has the refusing filter.
 pub(super) const FREE: &str = "free";
@@ -46,36 +46,39 @@ pub(super) fn renewed_routes(version: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The version of a slot that has `filter`.
-pub(super) fn of_slot(filter: &Resource, pin: &Pin) -> String {
+pub(super) fn of_slot(filter: &Resource, pin: &SlotPin) -> String {
     let mut version = filter.version_info();
     match pin {
-        Pin::None => version.insert(0, REPLACEABLE_MARK),
-        Pin::Downloads(clusters) => {
+        SlotPin::None => version.insert(0, REPLACEABLE_MARK),
+        SlotPin::Downloads(clusters) => {
             for cluster in clusters {
                 version.push(' ');
                 version.push_str(cluster);
             }
         }
-        Pin::Unknown => {}
+        SlotPin::Unknown => {}
     }
     version
 }
 
 /// The version of the filter in a slot with this reported `version`, if it has one of ours, and the slot's pin.
-pub(super) fn parse_slot(version: &str) -> (Option<u64>, Pin) {
+pub(super) fn parse_slot(version: &str) -> (Option<u64>, SlotPin) {
     if version == FREE {
-        return (None, Pin::None);
+        return (None, SlotPin::None);
     }
     let (hash, pin) = if let Some(hash) = version.strip_prefix(REPLACEABLE_MARK) {
-        (hash, Pin::None)
+        (hash, SlotPin::None)
     } else if let Some((hash, clusters)) = version.split_once(' ') {
-        (hash, Pin::Downloads(clusters.split(' ').map(str::to_owned).collect()))
+        (
+            hash,
+            SlotPin::Downloads(clusters.split(' ').map(str::to_owned).collect()),
+        )
     } else {
-        (version, Pin::Unknown)
+        (version, SlotPin::Unknown)
     };
     match u64::from_str_radix(hash, 16) {
         Ok(filter) => (Some(filter), pin),
-        Err(_) => (None, Pin::Unknown),
+        Err(_) => (None, SlotPin::Unknown),
     }
 }
 

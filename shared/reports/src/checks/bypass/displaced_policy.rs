@@ -19,7 +19,9 @@ use gateway_translate::policies::attachment::applied::KINDS;
 use gateway_translate::policies::attachment::apply::merge;
 use serde_json::Value;
 
-use super::protections::{self, AUTHORIZATION, Check, RATE_LIMITS, authorizes_everyone, authorizes_no_one, is_set};
+use super::protections::{
+    self, AUTHORIZATION, RATE_LIMITS, SecurityCheck, authorizes_everyone, authorizes_no_one, is_set,
+};
 use crate::facts::{ExplainContext, items_at};
 use crate::subjects::effective_policies::{ATTACHMENT_FIELDS, ids_covering_listener};
 
@@ -45,7 +47,7 @@ struct Level<'p> {
 struct Loss<'l, 'p> {
     level: &'l Level<'p>,
     displaced: &'p RawObject,
-    checks: Vec<Check>,
+    checks: Vec<SecurityCheck>,
 }
 
 /// The problems for the policies that cover the rules of `route` under `parent`.
@@ -214,7 +216,7 @@ fn rule_problems(context: &ExplainContext<'_>, route: &RouteFragment, levels: &[
     if authorizes_no_one(&winner.spec) {
         return Vec::new();
     }
-    let applies = |check: &Check| route.kind.is_http() || check.field == AUTHORIZATION;
+    let applies = |check: &SecurityCheck| route.kind.is_http() || check.field == AUTHORIZATION;
     losses(levels, protections::of_spec(&winner.spec), applies)
         .iter()
         .map(|loss| displacement(context, loss))
@@ -224,8 +226,8 @@ fn rule_problems(context: &ExplainContext<'_>, route: &RouteFragment, levels: &[
 /// The checks of `levels` that are not `enforced`. The least specific policy that drops a check is its cause.
 fn losses<'l, 'p>(
     levels: &'l [Level<'p>],
-    enforced: Vec<Check>,
-    applies: impl Fn(&Check) -> bool,
+    enforced: Vec<SecurityCheck>,
+    applies: impl Fn(&SecurityCheck) -> bool,
 ) -> Vec<Loss<'l, 'p>> {
     let mut losses = Vec::new();
     let mut accounted_for = enforced;
@@ -284,7 +286,7 @@ fn displacement(context: &ExplainContext<'_>, loss: &Loss<'_, '_>) -> Problem {
     let subject = context.subject_of(ExplainKind::Raw(*kind), key);
     let other = format!("{} {}", kind.names().kind, displaced.id.key);
 
-    let mut lost: Vec<Check> = Vec::new();
+    let mut lost: Vec<SecurityCheck> = Vec::new();
     for check in &loss.checks {
         if !check.is_within(&lost) {
             lost.push(check.clone());
@@ -316,7 +318,7 @@ fn displacement(context: &ExplainContext<'_>, loss: &Loss<'_, '_>) -> Problem {
 }
 
 /// How to get the `lost` checks of the policy `other` back without a merge.
-fn manual_fix(lost: &[Check], other: &str) -> String {
+fn manual_fix(lost: &[SecurityCheck], other: &str) -> String {
     let mut steps = Vec::new();
     let mut copied = Vec::new();
     for check in lost {

@@ -42,7 +42,7 @@ const CONDITIONS: [&str; 6] = [
 
 /// Something that a client has to pass: a whole field, or a part of one.
 #[derive(Clone, Debug)]
-pub(super) struct Check {
+pub(super) struct SecurityCheck {
     /// The path of the field below `spec`.
     pub(super) field: &'static str,
     /// What tells it from the other parts of the field; `None` for the whole field.
@@ -53,7 +53,7 @@ pub(super) struct Check {
     pub(super) remedy: Option<String>,
 }
 
-impl Check {
+impl SecurityCheck {
     fn whole(field: &'static str) -> Self {
         Self {
             field,
@@ -99,11 +99,11 @@ impl Check {
 }
 
 /// The checks in the `spec` of a policy of any kind. A whole field comes before its parts.
-pub(super) fn of_spec(spec: &Value) -> Vec<Check> {
+pub(super) fn of_spec(spec: &Value) -> Vec<SecurityCheck> {
     let mut checks = Vec::new();
     for field in PLAIN_FIELDS {
         if is_set(spec, field) {
-            checks.push(Check::whole(field));
+            checks.push(SecurityCheck::whole(field));
         }
     }
     add_strict_modes(spec, &mut checks);
@@ -115,7 +115,7 @@ pub(super) fn of_spec(spec: &Value) -> Vec<Check> {
 }
 
 /// The checks of client certificates that a listener with `tls` makes.
-pub(super) fn of_listener(tls: &TlsConfig) -> Vec<Check> {
+pub(super) fn of_listener(tls: &TlsConfig) -> Vec<SecurityCheck> {
     let mut restrictions = Vec::new();
     for (field, values) in [
         (SUBJECT_ALT_NAMES, tls.match_typed_subject_alt_names.len()),
@@ -169,30 +169,30 @@ fn identity(item: &Value, fields: &[&str]) -> Value {
     fields.iter().map(|field| json!(item.get(field))).collect()
 }
 
-fn add_strict_modes(spec: &Value, checks: &mut Vec<Check>) {
+fn add_strict_modes(spec: &Value, checks: &mut Vec<SecurityCheck>) {
     if is_set(spec, "jwt") && !is_true(spec, "jwt.optional") && !is_true(spec, "jwt.failOpen") {
         let remedy = "remove `jwt.optional` and `jwt.failOpen`";
-        checks.push(Check::mode("jwt", "requirement of a valid JWT", remedy));
+        checks.push(SecurityCheck::mode("jwt", "requirement of a valid JWT", remedy));
     }
     if is_set(spec, "extAuth") && !is_true(spec, "extAuth.failOpen") {
         let name = "`extAuth` while the authorization service is down";
-        checks.push(Check::mode("extAuth", name, "remove `extAuth.failOpen`"));
+        checks.push(SecurityCheck::mode("extAuth", name, "remove `extAuth.failOpen`"));
     }
 
     let shadowed = value_at(spec, "csrf.shadowFraction.numerator").and_then(Value::as_u64);
     let trusts_every_origin = items_at(spec, "csrf.additionalOrigins").contains(&json!("*"));
     if is_set(spec, "csrf") && shadowed.is_none_or(|share| share == 0) && !trusts_every_origin {
         let remedy = "remove `csrf.shadowFraction`, and `*` from `csrf.additionalOrigins`";
-        checks.push(Check::mode("csrf", "enforcement of `csrf`", remedy));
+        checks.push(SecurityCheck::mode("csrf", "enforcement of `csrf`", remedy));
     }
 }
 
 /// Adds each `Deny` rule, and each kind of condition that all allowed requests have to meet.
-fn add_authorization(spec: &Value, checks: &mut Vec<Check>) {
+fn add_authorization(spec: &Value, checks: &mut Vec<SecurityCheck>) {
     if !is_set(spec, AUTHORIZATION) || authorizes_everyone(spec) {
         return;
     }
-    checks.push(Check::whole(AUTHORIZATION));
+    checks.push(SecurityCheck::whole(AUTHORIZATION));
 
     let mut allow_rules = Vec::new();
     for (index, rule) in items_at(spec, "authorization.rules").iter().enumerate() {
@@ -200,7 +200,7 @@ fn add_authorization(spec: &Value, checks: &mut Vec<Check>) {
             allow_rules.push(rule);
         } else {
             let denied = identity(rule, &["principal", "operation", "cel"]);
-            let mut check = Check::item(AUTHORIZATION, "authorization.rules", index, denied);
+            let mut check = SecurityCheck::item(AUTHORIZATION, "authorization.rules", index, denied);
             check.remedy = Some(format!("copy that policy's {} before your own rules", check.name));
             checks.push(check);
         }
@@ -213,40 +213,40 @@ fn add_authorization(spec: &Value, checks: &mut Vec<Check>) {
         if allow_rules.iter().all(|rule| is_set(rule, condition)) {
             let name = format!("authorization by `{condition}`");
             let remedy = format!("add that policy's `{condition}` to each `Allow` rule, with `defaultAction: Deny`");
-            checks.push(Check::mode(AUTHORIZATION, &name, &remedy));
+            checks.push(SecurityCheck::mode(AUTHORIZATION, &name, &remedy));
         }
     }
 }
 
-fn add_rate_limits(spec: &Value, checks: &mut Vec<Check>) {
+fn add_rate_limits(spec: &Value, checks: &mut Vec<SecurityCheck>) {
     for field in RATE_LIMITS {
         let path = format!("{field}.rules");
         if is_set(spec, &path) {
-            checks.push(Check::whole(field));
+            checks.push(SecurityCheck::whole(field));
         }
         for (index, rule) in items_at(spec, &path).iter().enumerate() {
             let clients = json!(items_at(rule, "clientSelectors"));
-            checks.push(Check::item(field, &path, index, clients));
+            checks.push(SecurityCheck::item(field, &path, index, clients));
         }
     }
 }
 
 /// Any extension may refuse requests.
-fn add_extensions(spec: &Value, checks: &mut Vec<Check>) {
+fn add_extensions(spec: &Value, checks: &mut Vec<SecurityCheck>) {
     for (field, identifying) in EXTENSIONS {
         if is_set(spec, field) {
-            checks.push(Check::whole(field));
+            checks.push(SecurityCheck::whole(field));
         }
         for (index, extension) in items_at(spec, field).iter().enumerate() {
             // A Wasm module needs no name.
             let is_anonymous = field == "wasm" && !is_set(extension, "name");
             let fields: &[&str] = if is_anonymous { &["code"] } else { &identifying };
-            checks.push(Check::item(field, field, index, identity(extension, fields)));
+            checks.push(SecurityCheck::item(field, field, index, identity(extension, fields)));
         }
     }
 }
 
-fn add_client_validation(spec: &Value, checks: &mut Vec<Check>) {
+fn add_client_validation(spec: &Value, checks: &mut Vec<SecurityCheck>) {
     let Some(validation) = value_at(spec, CLIENT_VALIDATION) else {
         return;
     };
@@ -264,20 +264,20 @@ fn add_client_validation(spec: &Value, checks: &mut Vec<Check>) {
 }
 
 /// The checks of client certificates. `restrictions` are the fields that reject some certificates of the CA.
-fn certificate_checks(is_required: bool, is_verified: bool, restrictions: &[&'static str]) -> Vec<Check> {
+fn certificate_checks(is_required: bool, is_verified: bool, restrictions: &[&'static str]) -> Vec<SecurityCheck> {
     let remedy = "set `tls.clientValidation.mode: RequireAndVerify`";
     let mut checks = Vec::new();
     if is_required || is_verified {
-        checks.push(Check::whole(CLIENT_VALIDATION));
+        checks.push(SecurityCheck::whole(CLIENT_VALIDATION));
     }
     if is_required {
         let name = "requirement of a client certificate";
-        checks.push(Check::mode(CLIENT_VALIDATION, name, remedy));
+        checks.push(SecurityCheck::mode(CLIENT_VALIDATION, name, remedy));
     }
     if is_verified {
         let name = "verification of client certificates";
-        checks.push(Check::mode(CLIENT_VALIDATION, name, remedy));
-        checks.extend(restrictions.iter().copied().map(Check::whole));
+        checks.push(SecurityCheck::mode(CLIENT_VALIDATION, name, remedy));
+        checks.extend(restrictions.iter().copied().map(SecurityCheck::whole));
     }
     checks
 }
