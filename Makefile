@@ -121,7 +121,7 @@ paging: .venv/feature-pairs $(if $(BINARIES),,build) ## Check alerts, status, ga
 
 $(PAGING_RUNS): paging-at-%:
 	@envoy=$$(hack/tools.py get envoy) && prometheus=$$(hack/tools.py get prometheus) && \
-	PYTHONPATH=tests/feature-pairs hack/isolate.sh $(PYTHON) tests/paging/run_paging.py --rate $* --evidence $(TARGET)/paging \
+	PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/paging/run_paging.py --rate $* --evidence $(TARGET)/paging \
 	  --binaries "$(or $(BINARIES),$(TARGET)/release)" --envoy "$$envoy" --prometheus "$$prometheus" $(PAGING)
 
 paging-day: ## Simulate a day of traffic on 1,000 Routes, and count false and missed alarms ([PAGING_DAY="--seed 2 --hours 24 --access-log FILE"])
@@ -145,18 +145,18 @@ feature-pairs: ## Check that each field has a sample, and that a seeded sample o
 
 feature-pairs-all: .venv/feature-pairs ## Check that all pairs of features work with both Envoy versions ([FEATURE_PAIRS="--only A+B --keep DIR"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/feature-pairs/run.py \
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/long/feature-pairs/run.py \
 	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" \
 	  --proxy-profile $(or $(PROXY_PROFILE),Compatible) $(FEATURE_PAIRS)
 
 .PHONY: protections
 protections: .venv/feature-pairs ## Check that each protection refuses one client and admits another, in each of its modes ([PROTECTIONS="--only jwt"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/feature-pairs $(PYTHON) tests/protections/run_protections.py \
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/long/feature-pairs $(PYTHON) tests/long/protections/run_protections.py \
 	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" $(PROTECTIONS)
 
 .PHONY: limits bench-limits
-RUN_LIMITS = envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/feature-pairs hack/isolate.sh $(PYTHON) tests/limits/run_limits.py --envoy "$$envoy"
+RUN_LIMITS = envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/limits/run_limits.py --envoy "$$envoy"
 limits: .venv/feature-pairs ## Check that the agent stays below 1 GiB with the largest objects ([LIMITS="--case lua"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
 	@$(RUN_LIMITS) --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" $(LIMITS)
@@ -167,13 +167,13 @@ bench-limits: .venv/feature-pairs $(if $(BINARIES),,build) ## Measure how long a
 .PHONY: edits edits-mistakes edits-sample bench-edits bench-slots
 edits: .venv/feature-pairs ## Check that one version handles each request and that no neighbor is drained, in 1,000 edits under traffic ([EDITS="--seed 2 --upgrade-from DIR"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/feature-pairs $(PYTHON) tests/edits/run_edits.py \
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/long/feature-pairs $(PYTHON) tests/long/edits/run_edits.py \
 	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(EDITS)
 	@$(if $(EDITS),,$(MAKE) --no-print-directory edits-mistakes)
 
 edits-mistakes: .venv/feature-pairs ## Check that an object that Envoy rejects affects no other Route, in 500 rounds; `make edits` without EDITS runs it too ([MISTAKES="--seed 2"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/feature-pairs $(PYTHON) tests/edits/run_mistakes.py \
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/long/feature-pairs $(PYTHON) tests/long/edits/run_mistakes.py \
 	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(MISTAKES)
 
 edits-sample: ## Run 60 of those edits, over both profiles, Envoy versions and filter layouts, a pair that once crashed Envoy, and 16 rounds of mistakes
@@ -182,12 +182,12 @@ edits-sample: ## Run 60 of those edits, over both profiles, Envoy versions and f
 	@$(MAKE) --no-print-directory edits-mistakes MISTAKES="--count 16 --per-batch 4 --jobs 4 --rate 50 --limit 60 $(MISTAKES)"
 
 bench-edits: .venv/feature-pairs $(if $(BINARIES),,build) ## Measure how long three kinds of edits take to be served, and the memory ([ROUTES=5000] [BINARIES=DIR])
-	@envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/feature-pairs hack/isolate.sh $(PYTHON) tests/edits/time_edits.py \
+	@envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/edits/time_edits.py \
 	  --agent "$(or $(BINARIES),$(TARGET)/release)/gateway-agent" --envoy "$$envoy" $(ROUTES:%=--routes %)
 
 bench-slots: .venv/feature-pairs ## Count Envoy's instructions for a request without and with filter slots; needs Valgrind ([BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/feature-pairs hack/isolate.sh $(PYTHON) tests/edits/bench_slots.py \
+	@envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/edits/bench_slots.py \
 	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy"
 
 envoy-accepts: corpus ## Check that both Envoy versions accept the xDS of the golden cases and their mutations (PEER_SOURCE=DIR or CORPUS=DIR [ACCEPTS="--only tls --mutants 1000 --seed 2"])
@@ -204,7 +204,7 @@ oldest-envoy-accepts:
 .PHONY: ingress-nginx
 ingress-nginx: .venv/feature-pairs ## Compare converted Ingresses with the recorded responses of the real ingress-nginx ([INGRESS_NGINX="--only cors --verbose"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
-	@envoy=$$(hack/tools.py get envoy) && $(PYTHON) tests/ingress-nginx/compare.py \
+	@envoy=$$(hack/tools.py get envoy) && $(PYTHON) tests/long/ingress-nginx/compare.py \
 	  --bin "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" $(INGRESS_NGINX)
 
 .PHONY: ingress-samples
@@ -216,7 +216,7 @@ fuzz: ## Fuzz manifests or one parser, and fail on a panic ([CORPUS=DIR] [FUZZ="
 
 .PHONY: fuzz-guided
 fuzz-guided: ## Fuzz our own parsers with coverage guidance, ten minutes each ([TARGETS="bundle yaml_limits"] [MINUTES=10])
-	MINUTES=$(MINUTES) tests/fuzz/run.sh $(TARGETS)
+	MINUTES=$(MINUTES) tests/long/fuzz/run.sh $(TARGETS)
 
 test-cluster: ## Run the cluster tests in a local cluster, or in the cluster in KUBECONFIG ([ONLY="NAME …"], [ONLY=--quick] or [ONLY=--long])
 	hack/test-cluster.sh $(ONLY)
@@ -231,7 +231,7 @@ test-ipv6: ## Test install, traffic and explain in local IPv6-only and dual-stac
 
 .PHONY: test-migration migration-peer
 migration-peer:
-	@test -n "$(PEER_CHART)" -a -n "$(PEER_IMAGE)" || { echo "error: Envoy Gateway is not in the repository; pass its chart and image as PEER_CHART=CHART PEER_IMAGE=IMAGE (see tests/migration/README.md)" >&2; exit 1; }
+	@test -n "$(PEER_CHART)" -a -n "$(PEER_IMAGE)" || { echo "error: Envoy Gateway is not in the repository; pass its chart and image as PEER_CHART=CHART PEER_IMAGE=IMAGE (see tests/long/migration/README.md)" >&2; exit 1; }
 
 test-migration: migration-peer .venv/migration ## Migrate a real Envoy Gateway to the agent and back, under traffic (PEER_CHART=CHART PEER_IMAGE=IMAGE [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
@@ -242,20 +242,20 @@ chaos: $(if $(BINARIES),,build) ## Inject faults under counted traffic in a loca
 	hack/chaos.sh "$(or $(BINARIES),$(TARGET)/release)" $(CHAOS)
 
 conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…] [FEATURES=all] [PROXY_PROFILE=Lean], see docs/reference/conformance.md)
-	tests/cluster-tools/conformance/run.sh
+	tests/support/cluster-tools/conformance/run.sh
 
 # The scripts in UNLINTED are exempt. Every other script is checked.
-UNLINTED := .ci/run tests/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh \
+UNLINTED := .ci/run tests/support/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh \
 	image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
-SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* examples/recipes/* hack/* hack/*/* tests/cluster-tools/* tests/cluster-tools/*/*))
-LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/cluster-tools/bench-together tests/limits tests/migration tests/paging tests/edits tests/feature-pairs tests/protections tests/ingress-nginx tests/golden tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
-LINT_SHELL := $(wildcard tests/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
+SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* examples/recipes/* hack/* hack/*/* tests/support/cluster-tools/* tests/support/cluster-tools/*/*))
+LINT_PYTHON := tests/long/chaos tests/support/cluster-tools/cluster tests/support/cluster-tools/bench tests/support/cluster-tools/bench-table tests/support/cluster-tools/bench-together tests/long/limits tests/long/migration tests/long/paging tests/long/edits tests/long/feature-pairs tests/long/protections tests/long/ingress-nginx tests/long/golden tests/long/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
+LINT_SHELL := $(wildcard tests/long/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
 
 .venv/linters: hack/lint-requirements.txt
 .venv/releasing: hack/releasing/requirements.txt
 .venv/cross: hack/releasing/cross-requirements.txt
-.venv/feature-pairs: tests/feature-pairs/requirements.txt
-.venv/migration: tests/migration/requirements.txt
+.venv/feature-pairs: tests/long/feature-pairs/requirements.txt
+.venv/migration: tests/long/migration/requirements.txt
 .venv/manual: hack/manual/requirements.txt
 .venv/manual .venv/migration .venv/linters .venv/releasing .venv/cross .venv/feature-pairs: | $(PYTHON)
 	$(PYTHON) -m pip install --quiet --disable-pip-version-check -r $^
@@ -282,7 +282,7 @@ deny: ## Check the licenses, sources and, if their database is reachable, securi
 lint: lint-scripts lint-wording lint-workflows deny ## Check formatting, lints, wording and licenses; warnings are errors
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets --locked -- -D warnings
-	tests/fuzz/lint.sh
+	tests/long/fuzz/lint.sh
 
 .PHONY: bench-programs bench-cluster soak
 bench-programs:
@@ -295,23 +295,23 @@ bench: bench-programs ## Measure translation, queries, the request log, many pro
 	@if why=$$(hack/cluster.sh where 2>&1); then hack/bench-agent.sh; else echo "not run: the whole agent: $$why"; fi
 
 bench-cluster: ## Measure any control plane that is installed in a cluster on this machine (CLASS=NAME PROCESS=NAME [ROUTES=5000])
-	hack/cluster.sh exec tests/cluster-tools/bench $(CLASS:%=--class %) $(PROCESS:%=--process %) --routes $(or $(ROUTES),5000) --parallel 3 --changes 15
+	hack/cluster.sh exec tests/support/cluster-tools/bench $(CLASS:%=--class %) $(PROCESS:%=--process %) --routes $(or $(ROUTES),5000) --parallel 3 --changes 15
 
 soak: bench-programs ## Make 10,000 changes under traffic, and kill the agent 20 times ([SOAK="--changes 1000 --kills 2 --seed 2"])
 	@envoy=$$(hack/tools.py get envoy) && ENVOY_BINARY="$$envoy" $(TARGET)/release/gateway-tools soak $(SOAK)
 
 .PHONY: corpus test-scorer
 corpus: $(if $(PEER_SOURCE),$(PYTHON))
-	$(if $(PEER_SOURCE),$(PYTHON) tests/golden/import_cases.py "$(PEER_SOURCE)" $(TARGET)/golden)
+	$(if $(PEER_SOURCE),$(PYTHON) tests/long/golden/import_cases.py "$(PEER_SOURCE)" $(TARGET)/golden)
 	@test -d "$(CASES)/translate" || { echo "error: the golden cases are not in the repository; pass a checkout of Envoy Gateway 1.9.0 as PEER_SOURCE=DIR, or cases as CORPUS=DIR" >&2; exit 1; }
 
-test-scorer: $(PYTHON) ## Test the scorer of the golden cases, and that tests/golden/known.yaml excuses no lost protection
-	$(PYTHON) tests/golden/test_golden.py
+test-scorer: $(PYTHON) ## Test the scorer of the golden cases, and that tests/long/golden/known.yaml excuses no lost protection
+	$(PYTHON) tests/long/golden/test_golden.py
 
-score: corpus test-scorer ## Compare the output with Envoy Gateway's, except for the differences in tests/golden/known.yaml (PEER_SOURCE=DIR or CORPUS=DIR [PAIRS=DIR] [SCORE="--only xds/jwt"])
+score: corpus test-scorer ## Compare the output with Envoy Gateway's, except for the differences in tests/long/golden/known.yaml (PEER_SOURCE=DIR or CORPUS=DIR [PAIRS=DIR] [SCORE="--only xds/jwt"])
 	cargo build --locked --bin kubectl-gateway
 	$(THREADS) CORPUS=$(abspath $(CASES)) cargo test --locked --workspace --test properties -- --ignored $(if $(PEER_SOURCE),--skip golden_infra_inputs)
-	$(PYTHON) tests/golden/score.py --bin $(TARGET)/debug/kubectl-gateway $(CASE_SET) $(SCORE)
+	$(PYTHON) tests/long/golden/score.py --bin $(TARGET)/debug/kubectl-gateway $(CASE_SET) $(SCORE)
 
 $(PYTHON):
 	python3 -m venv .venv

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Benchmarks the release build of the agent: starts an empty local cluster, installs the agent, runs tests/cluster-tools/bench
+# Benchmarks the release build of the agent: starts an empty local cluster, installs the agent, runs tests/support/cluster-tools/bench
 # and stops the cluster.
 #
 #   hack/bench-agent.sh [ARGUMENT ...]
 #
-# The arguments are those of `tests/cluster-tools/bench --help`. They override `--routes 1000,5000,20000 --parallel 3`.
+# The arguments are those of `tests/support/cluster-tools/bench --help`. They override `--routes 1000,5000,20000 --parallel 3`.
 # A relative --output path starts at the root of the repository. KEEP=1 leaves the cluster up.
 # PROXY_PROFILE=Lean installs the agent with the lean profile, and labels the results "gateway-agent, lean".
 set -euo pipefail
@@ -28,7 +28,7 @@ esac
 class=bench
 arguments=(--class "$class" --process gateway-agent --label "$label" --routes "1000,5000,20000" --parallel 3 "$@")
 # Rejects bad arguments before the cluster starts.
-PYTHONPATH=tests/cluster-tools python3 -c 'from benchmark.arguments import parse; parse()' "${arguments[@]}"
+PYTHONPATH=tests/support/cluster-tools python3 -c 'from benchmark.arguments import parse; parse()' "${arguments[@]}"
 
 release=$(readlink -m "${CARGO_TARGET_DIR:-target}/release")
 for binary in gateway-agent kubectl-gateway; do
@@ -37,7 +37,7 @@ done
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)
 export AGENT_IMAGE=${AGENT_IMAGE:-ghcr.io/gateway-agent/gateway-agent:v$version}
 
-if [ -n "${KUBECONFIG:-}" ] && [ "$KUBECONFIG" != "$(tests/cluster-tools/cluster kubeconfig)" ]; then
+if [ -n "${KUBECONFIG:-}" ] && [ "$KUBECONFIG" != "$(tests/support/cluster-tools/cluster kubeconfig)" ]; then
   fail "KUBECONFIG is $KUBECONFIG, but this benchmark starts its own local cluster: unset KUBECONFIG"
 fi
 where=$(hack/cluster.sh where 2>&1) || fail "cannot start the local cluster: $where"
@@ -71,4 +71,4 @@ trap 'exit 143' TERM
   hack/cluster.sh exec "$release/kubectl-gateway" install --yes --image "$AGENT_IMAGE" --gateway-class "$class" \
     --gateway-api-crds "$definitions" --config "$config"
 } >&2
-hack/cluster.sh exec tests/cluster-tools/bench --plugin "$release/kubectl-gateway" "${arguments[@]}"
+hack/cluster.sh exec tests/support/cluster-tools/bench --plugin "$release/kubectl-gateway" "${arguments[@]}"

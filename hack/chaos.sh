@@ -14,11 +14,11 @@ fail() {
   exit 1
 }
 
-if [ -n "${KUBECONFIG:-}" ] && [ "$KUBECONFIG" != "$(tests/cluster-tools/cluster kubeconfig)" ]; then
+if [ -n "${KUBECONFIG:-}" ] && [ "$KUBECONFIG" != "$(tests/support/cluster-tools/cluster kubeconfig)" ]; then
   fail "KUBECONFIG is $KUBECONFIG, but the chaos test signals processes of the local cluster: unset KUBECONFIG"
 fi
 where=$(hack/cluster.sh where 2>&1) || fail "cannot start the local cluster: $where"
-state=$(dirname "$(tests/cluster-tools/cluster kubeconfig)")
+state=$(dirname "$(tests/support/cluster-tools/cluster kubeconfig)")
 # A tag of its own leaves the image of the cluster tests as it is.
 export AGENT_IMAGE=gateway-agent.example.com/gateway-agent:chaos
 
@@ -35,5 +35,5 @@ hack/cluster.sh images
 strip -o "$stripped" "$binaries/gateway-agent" 2>/dev/null || cp "$binaries/gateway-agent" "$stripped"
 hack/cluster.sh agent "$stripped"
 crds=$(hack/cluster.sh definitions)
-hack/cluster.sh exec python3 -B tests/chaos/run_chaos.py \
+hack/cluster.sh exec python3 -B tests/long/chaos/run_chaos.py \
   --binaries "$binaries" --state "$state" --image "$AGENT_IMAGE" --crds "$crds" "$@"

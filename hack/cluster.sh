@@ -13,12 +13,12 @@
 #   hack/cluster.sh exec CMD ...  runs CMD in the cluster's network, with KUBECONFIG set
 #   hack/cluster.sh down          stops the local cluster
 #
-# CLUSTER is the tool that runs the local cluster (tests/cluster-tools/cluster). A cluster in KUBECONFIG pulls its own images.
+# CLUSTER is the tool that runs the local cluster (tests/support/cluster-tools/cluster). A cluster in KUBECONFIG pulls its own images.
 # The agent image is loaded into a kind cluster (KIND_CLUSTER_NAME). Any other cluster pulls it as AGENT_IMAGE.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-CLUSTER=${CLUSTER:-tests/cluster-tools/cluster}
+CLUSTER=${CLUSTER:-tests/support/cluster-tools/cluster}
 AGENT_IMAGE=${AGENT_IMAGE:-ghcr.io/gateway-agent/gateway-agent:v$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)}
 ENVOY_IMAGE=docker.io/envoyproxy/envoy:distroless-v1.40.2
 OLDEST_ENVOY_IMAGE=docker.io/envoyproxy/envoy:distroless-v1.39.6
@@ -104,7 +104,7 @@ down() {
 
 # The module of the conformance suite builds all the Go programs that tests need. Go downloads the toolchain that it names.
 go_program() {
-  (cd tests/cluster-tools/conformance && GOTOOLCHAIN=auto ../../../hack/go.sh build -o "$built/$1" "$2")
+  (cd tests/support/cluster-tools/conformance && GOTOOLCHAIN=auto ../../../../hack/go.sh build -o "$built/$1" "$2")
   echo "$built/$1"
 }
 
@@ -143,7 +143,7 @@ join() {
 
 definitions() {
   local module version
-  module=$(cd tests/cluster-tools/conformance && export GOTOOLCHAIN=auto && go mod download && go list -m -f '{{.Dir}}' sigs.k8s.io/gateway-api)
+  module=$(cd tests/support/cluster-tools/conformance && export GOTOOLCHAIN=auto && go mod download && go list -m -f '{{.Dir}}' sigs.k8s.io/gateway-api)
   join "$module/config/crd/experimental" >"$built/gateway-api.yaml"
   join "$module/config/crd/standard" >"$built/gateway-api-standard-1.7.yaml"
   for version in 1.2 1.4 1.6; do

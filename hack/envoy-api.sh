@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Writes tests/envoy-api/api.binpb.gz: the descriptors of the go-control-plane version in tests/envoy-api/go.mod.
+# Writes tests/support/envoy-api/api.binpb.gz: the descriptors of the go-control-plane version in tests/support/envoy-api/go.mod.
 # Envoy Gateway parses patches with that library.
 set -euo pipefail
-cd "$(dirname "$0")/../tests/envoy-api"
+cd "$(dirname "$0")/../tests/support/envoy-api"
 trap 'rm -f imports.go api.binpb' EXIT
 
 library=github.com/envoyproxy/go-control-plane

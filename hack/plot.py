@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Draw benchmark results as an SVG bar chart.
 
-RESULTS.json is a JSON list of results of tests/cluster-tools/bench. They must have the same size. A bar is the
+RESULTS.json is a JSON list of results of tests/support/cluster-tools/bench. They must have the same size. A bar is the
 median of the results with its label. A panel is left out if no result has the scenario or object that it needs.
 """
 

@@ -40,7 +40,7 @@ for group in "$@"; do
       # It goes into an image, where conda-forge's build would not find its libraries.
       need redis-server redis-server
       hack/tools.py get docker-registry >/dev/null 2>&1 || packages+=(docker-registry)
-      missing=$(tests/cluster-tools/cluster missing-packages)
+      missing=$(tests/support/cluster-tools/cluster missing-packages)
       for package in $missing; do packages+=("$package"); done ;;
     platforms) need qemu-aarch64 qemu-user ;;
     *) sed -n '2,6s/^# \{0,1\}//p' hack/setup.sh >&2; exit 64 ;;

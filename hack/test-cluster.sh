@@ -31,7 +31,7 @@ if [ "$mode" = --build-only ]; then
   which=
 elif ! which=$(hack/cluster.sh where 2>&1); then
   echo "error: no cluster for the tests: $which" >&2
-  echo "See tests/cluster-tools/README.md for the requirements of the local cluster, and for how to use kind." >&2
+  echo "See tests/support/cluster-tools/README.md for the requirements of the local cluster, and for how to use kind." >&2
   exit 1
 fi
 [ -z "$which" ] || echo "tests in $which"
@@ -43,7 +43,7 @@ if [ -n "$GATEWAY_TEST_HARDENED" ] && [ "$mode" != --build-only ]; then
     echo "error: the hardened tests need a new local cluster; unset KUBECONFIG, and run hack/cluster.sh down" >&2
     exit 1
   fi
-  AGENT_IMAGE=$(tests/cluster-tools/cluster registry)/gateway-agent:v$version
+  AGENT_IMAGE=$(tests/support/cluster-tools/cluster registry)/gateway-agent:v$version
 fi
 
 timed() {
@@ -83,8 +83,8 @@ select_tests() {
 }
 
 suite() {
-  (cd tests/cluster-tools/conformance &&
-    GOTOOLCHAIN=auto ../../../hack/go.sh test -c -o "$target/cluster/conformance.test" .)
+  (cd tests/support/cluster-tools/conformance &&
+    GOTOOLCHAIN=auto ../../../../hack/go.sh test -c -o "$target/cluster/conformance.test" .)
 }
 
 nextest=$(hack/tools.py get cargo-nextest)
@@ -115,12 +115,12 @@ if [ -n "$GATEWAY_TEST_HARDENED" ]; then timed hack/cluster.sh harden; else time
 timed hack/cluster.sh agent "$target/cluster/gateway-agent"
 processes=${GATEWAY_CLUSTER_DIR:-$HOME/.cache/gateway-cluster}/run
 [ "$which" = "a cluster made on this machine" ] || processes=
-[ -z "$processes" ] || hack/cluster.sh exec kubectl apply -f tests/cluster/quick-startup.yaml >/dev/null
+[ -z "$processes" ] || hack/cluster.sh exec kubectl apply -f tests/long/cluster/quick-startup.yaml >/dev/null
 status=0
 hack/cluster.sh exec env "PATH=$target/cluster/bin:$PATH" "GATEWAY_TEST_PROCESSES=$processes" "HELM_BINARY=$HELM_BINARY" \
   "GATEWAY_TEST_DEFINITIONS=$(hack/cluster.sh definitions)" "GATEWAY_TEST_SUITE=$target/cluster/conformance.test" \
   "RUST_LIB_BACKTRACE=${RUST_LIB_BACKTRACE:-0}" \
   "$nextest" nextest run "${built[@]}" "${selection[@]}" --test-threads 1 --failure-output immediate || status=$?
-[ -z "$processes" ] || hack/cluster.sh exec kubectl delete -f tests/cluster/quick-startup.yaml >/dev/null || true
+[ -z "$processes" ] || hack/cluster.sh exec kubectl delete -f tests/long/cluster/quick-startup.yaml >/dev/null || true
 [ "$was_up" = yes ] || [ -n "${KEEP:-}" ] || timed hack/cluster.sh down
 exit $status

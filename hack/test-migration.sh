@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Migrates a real Envoy Gateway to the agent and back, under traffic. See tests/migration/README.md.
+# Migrates a real Envoy Gateway to the agent and back, under traffic. See tests/long/migration/README.md.
 #
 #   hack/test-migration.sh PEER_CHART PEER_IMAGE BINARIES
 #
@@ -14,7 +14,7 @@ for binary in gateway-agent kubectl-gateway; do
 done
 if ! which=$(hack/cluster.sh where 2>&1); then
   echo "error: no cluster for the test: $which" >&2
-  echo "See tests/cluster-tools/README.md for the requirements of the local cluster, and for how to use kind." >&2
+  echo "See tests/support/cluster-tools/README.md for the requirements of the local cluster, and for how to use kind." >&2
   exit 1
 fi
 helm=$(hack/tools.py get helm)
@@ -44,4 +44,4 @@ hack/cluster.sh up
 hack/cluster.sh images
 strip -o "$work/gateway-agent" "$binaries/gateway-agent" 2>/dev/null || cp "$binaries/gateway-agent" "$work"
 hack/cluster.sh agent "$work/gateway-agent"
-hack/cluster.sh exec env "PATH=$binaries:$PATH" "HELM_BINARY=$helm" .venv/bin/python -u tests/migration/migrate.py "${arguments[@]}"
+hack/cluster.sh exec env "PATH=$binaries:$PATH" "HELM_BINARY=$helm" .venv/bin/python -u tests/long/migration/migrate.py "${arguments[@]}"

@@ -68,7 +68,7 @@ jobs:
           go-version: stable
           # Only the cluster tests build the conformance suite.
           cache: ${{ startsWith(matrix.job, 'cluster') || matrix.job == 'ipv6' }}
-          cache-dependency-path: tests/cluster-tools/conformance/go.sum
+          cache-dependency-path: tests/support/cluster-tools/conformance/go.sum
       - run: hack/workflows/setup.sh ${{ matrix.job }}
       # It follows the setup, because its key includes the Rust version. The jobs in a cluster build the same crates.
       - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2

@@ -137,7 +137,7 @@ TOOLS = [
     ),
     Tool(
         "flux-health",
-        sources=(GoFolder("tests/flux-health"),),
+        sources=(GoFolder("tests/support/flux-health"),),
         otherwise=INSTALL_GO,
         tests=("integration health_rules::",),
     ),
@@ -151,7 +151,7 @@ TOOLS = [
     Tool(
         "kubelet",
         sources=(Conda("kubernetes-server=1.34.3 kubernetes-node=1.34.3 coredns=1.8.4"),),
-        otherwise="tests/cluster-tools/cluster build",
+        otherwise="tests/support/cluster-tools/cluster build",
     ),
     Tool("traefik", sources=(Conda("traefik=3.7.1"),), otherwise="brew install traefik"),
     Tool(

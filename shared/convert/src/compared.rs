@@ -2,7 +2,7 @@
 
 use crate::syntax::is_one_of;
 
-/// The annotations and ConfigMap keys that `tests/ingress-nginx` compares with responses of the real ingress-nginx.
+/// The annotations and ConfigMap keys that `tests/long/ingress-nginx` compares with responses of the real ingress-nginx.
 const COMPARED: &str = "
     add-headers affinity-mode allow-cross-namespace-resources allow-snippet-annotations allowlist-source-range
     annotation-value-word-blocklist annotations-risk-level auth-always-set-cookie auth-method auth-proxy-set-headers

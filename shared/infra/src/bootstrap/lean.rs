@@ -1,7 +1,7 @@
 //! The statistics of the lean profile.
 //!
 //! Statistics of the process and of listeners are kept by family. Those of clusters, whose number grows with the routes,
-//! are kept by name. `tests/integration/conventions/lean_statistics.rs` holds the list against its readers.
+//! are kept by name. `tests/standard/integration/conventions/lean_statistics.rs` holds the list against its readers.
 
 use gateway_api::envoy_proxy::EnvoyProxySpec;
 use gateway_api::envoy_proxy::metrics::ProxyMetrics;

@@ -3,8 +3,8 @@
 //!
 //! The schemas are our own, generated from the types (`crds`), and Gateway API's: `gateway_api/schemas.json.gz` holds
 //! the schemas of its release v1.6.1, experimental channel, without descriptions and statuses. They are under the
-//! Apache License 2.0, a copy of which is beside them; `tests/pipeline/properties/crds.rs` writes the file and checks that
-//! it is current. `gateway_api_changes` adds what is new in 1.7.
+//! Apache License 2.0, a copy of which is beside them; `tests/standard/pipeline/properties/crds.rs` writes the file
+//! and checks that it is current. `gateway_api_changes` adds what is new in 1.7.
 
 mod cel_rules;
 mod check;

@@ -1,7 +1,7 @@
 //! Envoy's field validation rules (`validate.rules`). Envoy rejects a whole resource over one violation, so everything
 //! is validated here before it is served, and the code that builds messages needn't check them.
 //!
-//! `tests/integration/envoy_descriptors` generates the table from the descriptors. An unindented line names a
+//! `tests/standard/integration/envoy_descriptors` generates the table from the descriptors. An unindented line names a
 //! message; each indented line below it describes a field: number, name, type, rules.
 
 use std::cell::LazyCell;

@@ -1,4 +1,4 @@
-//! Every message of Envoy's that is or holds a map, at any depth: `tests/integration/envoy_descriptors` writes this.
+//! Every message of Envoy's that is or holds a map, at any depth: `tests/standard/integration/envoy_descriptors` writes this.
 
 use super::Field;
 

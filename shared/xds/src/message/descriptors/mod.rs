@@ -1,5 +1,6 @@
-//! Checked-in descriptors of Envoy's messages, including those of its contrib build. `tests/integration/envoy_descriptors`
-//! generates them and checks that they are current. Envoy's definitions are under the Apache License 2.0, as this project is.
+//! Checked-in descriptors of Envoy's messages, including those of its contrib build.
+//! `tests/standard/integration/envoy_descriptors` generates them and checks that they are current.
+//! Envoy's definitions are under the Apache License 2.0, as this project is.
 
 use std::io::Read as _;
 use std::sync::LazyLock;
