@@ -13,20 +13,45 @@ THREADS := RUST_TEST_THREADS=$$(getconf _NPROCESSORS_ONLN)
 TOOLS := cargo run --quiet --locked --bin gateway-tools --
 
 .DEFAULT_GOAL := help
-.PHONY: help demo build size image release test crds fuzz mistakes verdicts test-cluster test-ipv6 test-krew conformance lint bench score values envoy-accepts
 
-help: ## List the targets
-	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 17
-
-.PHONY: setup
-setup: ## Install the Debian packages that can't go into the checkout; needs root or sudo ([FOR="test cluster platforms"])
-	hack/setup.sh $(or $(FOR),test)
+##@ Every day
+.PHONY: demo test-fast test lint generate
 
 demo: ## Serve examples/quickstart with Envoy and explain two routes
 	@hack/check-tools.sh demo
 	@envoy=$$(hack/tools.py get envoy) && \
 	cargo build --locked --bin gateway-agent --bin kubectl-gateway --bin demo && \
 	ENVOY_BINARY="$$envoy" $(TARGET)/debug/demo
+
+# gateway-tools has no library, so nothing of it is built. It stays selected to keep the features of `--workspace`.
+OTHER_CRATES := 'gateway-agent*' gateway-tls-client kubectl-gateway gateway-plugin-input gateway-tree \
+	gateway-tests gateway-demo gateway-convert gateway-install gateway-proto gateway-probe gateway-shared
+test-fast: ## Run the tests from manifests to xDS and reports; needs no Envoy or other tool ([ONLY=cors])
+	$(THREADS) cargo test --quiet --locked --workspace $(OTHER_CRATES:%=--exclude %) --lib --test pipeline $(ONLY)
+
+test: ## Run all tests that need no golden cases or cluster; gets their tools into .envoy/ ([ONLY=cors])
+	@hack/check-tools.sh test
+	@hack/nextest.sh --profile timed $(ONLY)
+	@echo "not run: golden cases (make score), generated files (make crds fields schemas protos), tests that need root or a cluster (make test-root test-cluster)"
+
+lint: lint-scripts lint-wording lint-workflows deny ## Check formatting, lints, wording and licenses; warnings are errors
+	cargo fmt --all --check
+	cargo clippy --workspace --all-targets --locked -- -D warnings
+	tests/long/fuzz/lint.sh
+
+generate: ## Write all generated files: protobuf code, CRDs, schemas, Envoy's descriptors, chart tables and reference pages
+	BLESS=1 $(MAKE) --no-print-directory --jobs 1 protos crds fields schemas
+	BLESS=1 hack/nextest.sh --lib --test integration checked_in_envoy_descriptors generated_chart_files \
+	  cli_reference_page findings_page documented_json_schema
+
+##@ Set up and build
+.PHONY: help setup build size image release docs
+
+help: ## List the targets
+	@awk -F ':.*## ' '/^##@ / { print gap substr($$0, 5); gap = "\n" } /^[a-z0-9-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+setup: ## Install the Debian packages that can't go into the checkout; needs root or sudo ([FOR="test cluster platforms"])
+	hack/setup.sh $(or $(FOR),test)
 
 build: ## Build the release binaries into target/release and target/programs
 	cargo build --locked --release --features gateway-agent/jemalloc --bin gateway-agent --bin kubectl-gateway
@@ -38,85 +63,82 @@ size: build ## Show the size of the release binaries by crate
 image: ## Build the agent image with Docker, Podman or Buildah; without them, only its static binary ([AGENT_IMAGE=NAME])
 	hack/image.sh
 
-.PHONY: test-release test-arm64 check-platforms
 release: .venv/releasing ## Build all files of a release into dist/ ([REGISTRY=HOST] [REPOSITORY=PATH] [DOWNLOAD_URL=URL] [RELEASE="--binaries DIR --all"])
 	$(PYTHON) hack/releasing/dist.py $(REGISTRY:%=--registry %) $(REPOSITORY:%=--repository %) $(DOWNLOAD_URL:%=--url %) $(RELEASE)
-
-test-release: .venv/releasing ## Package the debug binaries as a release, and check the result ([BINARIES=DIR] or [DIST=dist] builds nothing)
-	$(if $(BINARIES)$(DIST),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
-	BINARIES="$(or $(BINARIES),$(TARGET)/debug)" DIST="$(DIST)" $(PYTHON) hack/releasing/test_dist.py
-
-test-arm64: ## Cross-build both binaries for arm64 without optimization, and run them under qemu-user ([BINARIES=DIR] builds nothing)
-	$(if $(BINARIES),,PROFILE=dev hack/releasing/build-linux.sh arm64 $(TARGET)/arm64 gateway-agent kubectl-gateway)
-	$(if $(BINARIES),,cargo build --locked --bin kubectl-gateway)
-	hack/releasing/test-arm64.sh $(or $(BINARIES),$(TARGET)/arm64) $(TARGET)/debug/kubectl-gateway
-
-PLATFORMS := aarch64-apple-darwin x86_64-pc-windows-gnu
-check-platforms: .venv/cross ## Check that the plugin compiles for macOS and Windows; links and runs nothing ([PLATFORMS="RUST_TARGET …"])
-	rustup target add $(PLATFORMS)
-	PATH="$(CURDIR)/.venv/bin:$$PATH" cargo-zigbuild check --locked -p kubectl-gateway --target-dir $(TARGET)/platforms $(PLATFORMS:%=--target %)
-
-test-krew: ## Install, run and uninstall the plugin with krew
-	hack/test-krew.sh
-
-test: ## Run all tests that need no golden cases or cluster; gets their tools into .envoy/ ([ONLY=cors])
-	@hack/check-tools.sh test
-	@hack/nextest.sh --profile timed $(ONLY)
-	@echo "not run: golden cases (make score), generated files (make crds fields schemas protos), tests that need root or a cluster (make test-root test-cluster)"
-
-.PHONY: slowest
-slowest: ## List the slowest tests of the last `make test` ([COUNT=30])
-	@hack/tools.py slowest $(or $(COUNT),30)
-
-# gateway-tools has no library, so nothing of it is built. It stays selected to keep the features of `--workspace`.
-OTHER_CRATES := 'gateway-agent*' gateway-tls-client kubectl-gateway gateway-plugin-input gateway-tree \
-	gateway-tests gateway-demo gateway-convert gateway-install gateway-proto gateway-probe gateway-shared
-.PHONY: test-fast test-root
-test-fast: ## Run the tests from manifests to xDS and reports; needs no Envoy or other tool ([ONLY=cors])
-	$(THREADS) cargo test --quiet --locked --workspace $(OTHER_CRATES:%=--exclude %) --lib --test pipeline $(ONLY)
-
-test-root: ## Check, as root, that another user can't open a standalone agent's sockets and files
-	@hack/nextest.sh --test e2e --run-ignored only file_permissions::
-
-crds: ## Check that the CRD files match the Rust types; BLESS=1 regenerates them
-	cargo test --locked --workspace --features gateway-api/crds --test crds
-
-.PHONY: schemas
-schemas: ## Check that the JSON schemas of the commands' output match the Rust types; BLESS=1 regenerates them
-	cargo test --locked --workspace --features gateway-shared/schemas --test schemas
-
-.PHONY: fields docs test-docs
-fields: ## Check that the field reference and the schemas for editors match the CRD files; BLESS=1 regenerates them
-	hack/docs.py fields
 
 docs: fields ## Build the manual as a site with search into target/site, and check its links and anchors
 	hack/docs.py site $(TARGET)
 
-test-docs: .venv/manual ## Test the field reference, the schemas for editors and the site's link check
-	$(PYTHON) hack/test_docs.py
+##@ Parts of `make test`, alone or with more seeds
+.PHONY: mistakes verdicts trees flux-trees slowest
 
-RELEASED_COMMIT ?= 0af0fcf1d776c26b769f2808c403adf8b9188bc1
-.PHONY: released-api
-released-api: ## Check that gateway-shared keeps the API of the released commit ([RELEASED_COMMIT=REVISION])
-	python3 hack/test_released_api.py
-	hack/released_api.py gateway-shared $(RELEASED_COMMIT)
-
-# The generator runs once, so optimizing these costs more than it saves.
-UNOPTIMIZED := prost-reflect prost-types regex-automata
-.PHONY: protos
-protos: ## Check that the generated protobuf code matches the .proto files; BLESS=1 regenerates it
-	cargo test --locked $(CARGO_FLAGS) $(UNOPTIMIZED:%=--config profile.dev.package.%.opt-level=0) -p gateway-proto --features generator --test generated
-
-mistakes: ## Check that explain diagnoses common mistakes and that its fixes work ([MISTAKE=port])
+mistakes: ## Test that explain diagnoses common mistakes and that its fixes work ([MISTAKE=port])
 	@hack/nextest.sh --test mistakes $(MISTAKE)
 
-verdicts: ## Compare the traffic verdict with what real clients get, for generated seeds or known cases ([SEEDS=500] [TREND_SEEDS=40] [FIRST_SEED=1] or [CASE=tls])
+verdicts: ## Test the traffic verdict against what real clients get, for generated seeds or known cases ([SEEDS=500] [TREND_SEEDS=40] [FIRST_SEED=1] or [CASE=tls])
 	@SEEDS=$(or $(SEEDS),500) TREND_SEEDS=$(or $(TREND_SEEDS),$(SEEDS),40) FIRST_SEED=$(FIRST_SEED) \
 	hack/nextest.sh --test verdicts --filterset 'test(/^$(if $(CASE),cases::.*$(CASE),(generated|trends)::)/)'
 
+trees: ## Test the plugin's reading of generated trees against the real kustomize and Helm ([TREES=200] [FIRST_SEED=1])
+	@TREES=$(or $(TREES),200) FIRST_SEED=$(or $(FIRST_SEED),1) \
+	hack/nextest.sh --test integration --filterset 'test(/^trees::.*generated/)'
+
+flux-trees: ## Test the reading of generated Flux trees and variables against the Flux CLI ([SEEDS=200])
+	@FLUX_SEEDS=$(or $(SEEDS),200) hack/nextest.sh --test integration trees::flux::real_tool::generated
+
+slowest: ## List the slowest tests of the last `make test` ([COUNT=30])
+	@hack/tools.py slowest $(or $(COUNT),30)
+
+##@ Long tests on this machine
+.PHONY: test-root feature-pairs feature-pairs-all protections edits edits-mistakes edits-sample ingress-nginx limits \
+	paging paging-day values soak fuzz fuzz-guided
+
+test-root: ## Test, as root, that another user can't open a standalone agent's sockets and files
+	@hack/nextest.sh --test e2e --run-ignored only file_permissions::
+
+feature-pairs: ## Test that each field has a sample, and that a seeded sample of feature pairs works ([FEATURE_PAIRS="--seed 2"] [PROXY_PROFILE=Lean])
+	@$(MAKE) --no-print-directory feature-pairs-all PROXY_PROFILE=$(or $(PROXY_PROFILE),Mixed) FEATURE_PAIRS="--sample 120 $(FEATURE_PAIRS)"
+
+feature-pairs-all: .venv/feature-pairs ## Test that all pairs of features work with both Envoy versions ([FEATURE_PAIRS="--only A+B --keep DIR"] [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/long/feature-pairs/run.py \
+	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" \
+	  --proxy-profile $(or $(PROXY_PROFILE),Compatible) $(FEATURE_PAIRS)
+
+protections: .venv/feature-pairs ## Test that each protection refuses one client and admits another, in each of its modes ([PROTECTIONS="--only jwt"] [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/long/feature-pairs $(PYTHON) tests/long/protections/run_protections.py \
+	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" $(PROTECTIONS)
+
+edits: .venv/feature-pairs ## Test that one version handles each request and that no neighbor is drained, in 1,000 edits under traffic ([EDITS="--seed 2 --upgrade-from DIR"] [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/long/feature-pairs $(PYTHON) tests/long/edits/run_edits.py \
+	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(EDITS)
+	@$(if $(EDITS),,$(MAKE) --no-print-directory edits-mistakes)
+
+edits-mistakes: .venv/feature-pairs ## Test that an object that Envoy rejects affects no other Route, in 500 rounds; `make edits` without EDITS runs it too ([MISTAKES="--seed 2"] [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/long/feature-pairs $(PYTHON) tests/long/edits/run_mistakes.py \
+	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(MISTAKES)
+
+edits-sample: ## Test 60 of those edits, over both profiles, Envoy versions and filter layouts, a pair that once crashed Envoy, and 16 rounds of mistakes
+	@$(MAKE) --no-print-directory edits EDITS="--count 60 --per-round 12 --jobs 5 --rate 64 $(EDITS)"
+	@$(MAKE) --no-print-directory edits EDITS="--only 9 30 --drain 1 --rate 300"
+	@$(MAKE) --no-print-directory edits-mistakes MISTAKES="--count 16 --per-batch 4 --jobs 4 --rate 50 --limit 60 $(MISTAKES)"
+
+ingress-nginx: .venv/feature-pairs ## Test converted Ingresses against the recorded responses of the real ingress-nginx ([INGRESS_NGINX="--only cors --verbose"] [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
+	@envoy=$$(hack/tools.py get envoy) && $(PYTHON) tests/long/ingress-nginx/compare.py \
+	  --bin "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" $(INGRESS_NGINX)
+
+RUN_LIMITS = envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/limits/run_limits.py --envoy "$$envoy"
+limits: .venv/feature-pairs ## Test that the agent stays below 1 GiB with the largest objects ([LIMITS="--case lua"] [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
+	@$(RUN_LIMITS) --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" $(LIMITS)
+
 PAGING_RUNS := $(addprefix paging-at-,$(or $(RATES),150 1000))
-.PHONY: paging paging-day $(PAGING_RUNS)
-paging: .venv/feature-pairs $(if $(BINARIES),,build) ## Check alerts, status, gates and counts for 300 Routes with Envoy and Prometheus, in half an hour ([RATES="150 1000"] [PAGING="--seed 2"] [BINARIES=DIR])
+.PHONY: $(PAGING_RUNS)
+paging: .venv/feature-pairs $(if $(BINARIES),,build) ## Test alerts, status, gates and counts for 300 Routes with Envoy and Prometheus, in half an hour ([RATES="150 1000"] [PAGING="--seed 2"] [BINARIES=DIR])
 	@$(MAKE) --no-print-directory --jobs --keep-going $(PAGING_RUNS)
 
 $(PAGING_RUNS): paging-at-%:
@@ -124,104 +146,55 @@ $(PAGING_RUNS): paging-at-%:
 	PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/paging/run_paging.py --rate $* --evidence $(TARGET)/paging \
 	  --binaries "$(or $(BINARIES),$(TARGET)/release)" --envoy "$$envoy" --prometheus "$$prometheus" $(PAGING)
 
-paging-day: ## Simulate a day of traffic on 1,000 Routes, and count false and missed alarms ([PAGING_DAY="--seed 2 --hours 24 --access-log FILE"])
+paging-day: ## Test for false and missed alarms in a simulated day of traffic on 1,000 Routes ([PAGING_DAY="--seed 2 --hours 24 --access-log FILE"])
 	cargo run --release --locked --bin gateway-paging-day --features gateway-agent/jemalloc -- $(PAGING_DAY)
 
-.PHONY: flux-trees
-flux-trees: ## Compare the reading of generated Flux trees and variables with the Flux CLI ([SEEDS=200])
-	@FLUX_SEEDS=$(or $(SEEDS),200) hack/nextest.sh --test integration trees::flux::real_tool::generated
-
-.PHONY: trees
-trees: ## Compare the plugin's reading of generated trees with the real kustomize and Helm ([TREES=200] [FIRST_SEED=1])
-	@TREES=$(or $(TREES),200) FIRST_SEED=$(or $(FIRST_SEED),1) \
-	hack/nextest.sh --test integration --filterset 'test(/^trees::.*generated/)'
-
-values: ## Compare our validation of unusual values with Envoy's ([VALUES="--count 2000 --seed 1 --only formats"])
+values: ## Test our validation of unusual values against Envoy's ([VALUES="--count 2000 --seed 1 --only formats"])
 	@envoy=$$(hack/tools.py get envoy) && ENVOY_BINARY="$$envoy" $(TOOLS) values $(VALUES)
 
-.PHONY: feature-pairs feature-pairs-all
-feature-pairs: ## Check that each field has a sample, and that a seeded sample of feature pairs works ([FEATURE_PAIRS="--seed 2"] [PROXY_PROFILE=Lean])
-	@$(MAKE) --no-print-directory feature-pairs-all PROXY_PROFILE=$(or $(PROXY_PROFILE),Mixed) FEATURE_PAIRS="--sample 120 $(FEATURE_PAIRS)"
+soak: bench-programs ## Test 10,000 changes under traffic, and kill the agent 20 times ([SOAK="--changes 1000 --kills 2 --seed 2"])
+	@envoy=$$(hack/tools.py get envoy) && ENVOY_BINARY="$$envoy" $(TARGET)/release/gateway-tools soak $(SOAK)
 
-feature-pairs-all: .venv/feature-pairs ## Check that all pairs of features work with both Envoy versions ([FEATURE_PAIRS="--only A+B --keep DIR"] [BINARIES=DIR])
-	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/long/feature-pairs/run.py \
-	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" \
-	  --proxy-profile $(or $(PROXY_PROFILE),Compatible) $(FEATURE_PAIRS)
+fuzz: ## Test that fuzzed manifests, or fuzzed input for one parser, cause no panic ([CORPUS=DIR] [FUZZ="--minutes 60 --seed 2 --parser cel --envoy"])
+	@envoy=$$(hack/tools.py get envoy) && ENVOY_BINARY="$$envoy" $(TOOLS) fuzz $(CORPUS:%=%/translate) $(FUZZ)
 
-.PHONY: protections
-protections: .venv/feature-pairs ## Check that each protection refuses one client and admits another, in each of its modes ([PROTECTIONS="--only jwt"] [BINARIES=DIR])
-	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/long/feature-pairs $(PYTHON) tests/long/protections/run_protections.py \
-	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" $(PROTECTIONS)
+fuzz-guided: ## Test our own parsers with coverage-guided fuzzing, ten minutes each ([TARGETS="bundle yaml_limits"] [MINUTES=10])
+	MINUTES=$(MINUTES) tests/long/fuzz/run.sh $(TARGETS)
 
-.PHONY: limits bench-limits
-RUN_LIMITS = envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/limits/run_limits.py --envoy "$$envoy"
-limits: .venv/feature-pairs ## Check that the agent stays below 1 GiB with the largest objects ([LIMITS="--case lua"] [BINARIES=DIR])
-	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@$(RUN_LIMITS) --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" $(LIMITS)
+##@ Long tests with data from outside the repository
+.PHONY: corpus score test-scorer envoy-accepts default-envoy-accepts oldest-envoy-accepts ingress-samples
 
-bench-limits: .venv/feature-pairs $(if $(BINARIES),,build) ## Measure how long a neighbor's change takes beside those objects ([ROUTES=1000] [BINARIES=DIR])
-	@$(RUN_LIMITS) --agent "$(or $(BINARIES),$(TARGET)/release)/gateway-agent" --routes $(or $(ROUTES),1000) --changes 7 $(LIMITS)
+corpus: $(if $(PEER_SOURCE),$(PYTHON))
+	$(if $(PEER_SOURCE),$(PYTHON) tests/long/golden/import_cases.py "$(PEER_SOURCE)" $(TARGET)/golden)
+	@test -d "$(CASES)/translate" || { echo "error: the golden cases are not in the repository; pass a checkout of Envoy Gateway 1.9.0 as PEER_SOURCE=DIR, or cases as CORPUS=DIR" >&2; exit 1; }
 
-.PHONY: edits edits-mistakes edits-sample bench-edits bench-slots
-edits: .venv/feature-pairs ## Check that one version handles each request and that no neighbor is drained, in 1,000 edits under traffic ([EDITS="--seed 2 --upgrade-from DIR"] [BINARIES=DIR])
-	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/long/feature-pairs $(PYTHON) tests/long/edits/run_edits.py \
-	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(EDITS)
-	@$(if $(EDITS),,$(MAKE) --no-print-directory edits-mistakes)
+score: corpus test-scorer ## Test the output against Envoy Gateway's, except for the differences in tests/long/golden/known.yaml (PEER_SOURCE=DIR or CORPUS=DIR [PAIRS=DIR] [SCORE="--only xds/jwt"])
+	cargo build --locked --bin kubectl-gateway
+	$(THREADS) CORPUS=$(abspath $(CASES)) cargo test --locked --workspace --test properties -- --ignored $(if $(PEER_SOURCE),--skip golden_infra_inputs)
+	$(PYTHON) tests/long/golden/score.py --bin $(TARGET)/debug/kubectl-gateway $(CASE_SET) $(SCORE)
 
-edits-mistakes: .venv/feature-pairs ## Check that an object that Envoy rejects affects no other Route, in 500 rounds; `make edits` without EDITS runs it too ([MISTAKES="--seed 2"] [BINARIES=DIR])
-	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/long/feature-pairs $(PYTHON) tests/long/edits/run_mistakes.py \
-	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(MISTAKES)
+test-scorer: $(PYTHON) ## Test the scorer of the golden cases, and that tests/long/golden/known.yaml excuses no lost protection
+	$(PYTHON) tests/long/golden/test_golden.py
 
-edits-sample: ## Run 60 of those edits, over both profiles, Envoy versions and filter layouts, a pair that once crashed Envoy, and 16 rounds of mistakes
-	@$(MAKE) --no-print-directory edits EDITS="--count 60 --per-round 12 --jobs 5 --rate 64 $(EDITS)"
-	@$(MAKE) --no-print-directory edits EDITS="--only 9 30 --drain 1 --rate 300"
-	@$(MAKE) --no-print-directory edits-mistakes MISTAKES="--count 16 --per-batch 4 --jobs 4 --rate 50 --limit 60 $(MISTAKES)"
-
-bench-edits: .venv/feature-pairs $(if $(BINARIES),,build) ## Measure how long three kinds of edits take to be served, and the memory ([ROUTES=5000] [BINARIES=DIR])
-	@envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/edits/time_edits.py \
-	  --agent "$(or $(BINARIES),$(TARGET)/release)/gateway-agent" --envoy "$$envoy" $(ROUTES:%=--routes %)
-
-bench-slots: .venv/feature-pairs ## Count Envoy's instructions for a request without and with filter slots; needs Valgrind ([BINARIES=DIR])
-	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/edits/bench_slots.py \
-	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy"
-
-envoy-accepts: corpus ## Check that both Envoy versions accept the xDS of the golden cases and their mutations (PEER_SOURCE=DIR or CORPUS=DIR [ACCEPTS="--only tls --mutants 1000 --seed 2"])
+envoy-accepts: corpus ## Test that both Envoy versions accept the xDS of the golden cases and their mutations (PEER_SOURCE=DIR or CORPUS=DIR [ACCEPTS="--only tls --mutants 1000 --seed 2"])
 	@hack/tools.py get envoy >/dev/null && hack/tools.py get envoy-oldest >/dev/null && cargo build --quiet --locked --bin gateway-tools
 	@$(MAKE) --no-print-directory --jobs 2 --output-sync default-envoy-accepts oldest-envoy-accepts
 
 # Each mostly waits for its Envoy, so they run at the same time.
-.PHONY: default-envoy-accepts oldest-envoy-accepts
 default-envoy-accepts:
 	@ENVOY_BINARY="$$(hack/tools.py get envoy)" $(TARGET)/debug/gateway-tools envoy-accepts $(CASES)/translate $(ACCEPTS)
 oldest-envoy-accepts:
 	@ENVOY_BINARY="$$(hack/tools.py get envoy-oldest)" $(TARGET)/debug/gateway-tools envoy-accepts $(CASES)/translate $(ACCEPTS)
 
-.PHONY: ingress-nginx
-ingress-nginx: .venv/feature-pairs ## Compare converted Ingresses with the recorded responses of the real ingress-nginx ([INGRESS_NGINX="--only cors --verbose"] [BINARIES=DIR])
-	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
-	@envoy=$$(hack/tools.py get envoy) && $(PYTHON) tests/long/ingress-nginx/compare.py \
-	  --bin "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" $(INGRESS_NGINX)
-
-.PHONY: ingress-samples
-ingress-samples: ## Convert real Ingresses, and check them against our model and that Envoy accepts each result (SAMPLES=DIR)
+ingress-samples: ## Test the conversion of real Ingresses against our model, and that Envoy accepts each result (SAMPLES=DIR)
 	@INGRESS_SAMPLES="$(abspath $(SAMPLES))" hack/nextest.sh --test ingress_samples --run-ignored only
 
-fuzz: ## Fuzz manifests or one parser, and fail on a panic ([CORPUS=DIR] [FUZZ="--minutes 60 --seed 2 --parser cel --envoy"])
-	@envoy=$$(hack/tools.py get envoy) && ENVOY_BINARY="$$envoy" $(TOOLS) fuzz $(CORPUS:%=%/translate) $(FUZZ)
-
-.PHONY: fuzz-guided
-fuzz-guided: ## Fuzz our own parsers with coverage guidance, ten minutes each ([TARGETS="bundle yaml_limits"] [MINUTES=10])
-	MINUTES=$(MINUTES) tests/long/fuzz/run.sh $(TARGETS)
+##@ Long tests in a cluster
+.PHONY: test-cluster test-hardened test-ipv6 migration-peer test-migration chaos conformance
 
 test-cluster: ## Run the cluster tests in a local cluster, or in the cluster in KUBECONFIG ([ONLY="NAME …"], [ONLY=--quick] or [ONLY=--long])
 	hack/test-cluster.sh $(ONLY)
 
-.PHONY: test-hardened
 test-hardened: ## Test the README's installation in a local cluster with a private registry, a firewall, random user IDs and managed CRDs
 	hack/test-cluster.sh --hardened
 
@@ -229,62 +202,50 @@ test-ipv6: ## Test install, traffic and explain in local IPv6-only and dual-stac
 	GATEWAY_CLUSTER_FAMILY=ipv6 hack/test-cluster.sh install quickstart ip_families
 	GATEWAY_CLUSTER_FAMILY=dual hack/test-cluster.sh install quickstart ip_families
 
-.PHONY: test-migration migration-peer
 migration-peer:
 	@test -n "$(PEER_CHART)" -a -n "$(PEER_IMAGE)" || { echo "error: Envoy Gateway is not in the repository; pass its chart and image as PEER_CHART=CHART PEER_IMAGE=IMAGE (see tests/long/migration/README.md)" >&2; exit 1; }
 
-test-migration: migration-peer .venv/migration ## Migrate a real Envoy Gateway to the agent and back, under traffic (PEER_CHART=CHART PEER_IMAGE=IMAGE [BINARIES=DIR])
+test-migration: migration-peer .venv/migration ## Test the migration of a real Envoy Gateway to the agent and back, under traffic (PEER_CHART=CHART PEER_IMAGE=IMAGE [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
 	hack/test-migration.sh "$(PEER_CHART)" "$(PEER_IMAGE)" "$(or $(BINARIES),$(TARGET)/debug)"
 
-.PHONY: chaos
-chaos: $(if $(BINARIES),,build) ## Inject faults under counted traffic in a local cluster, with the release binaries ([CHAOS="--seed 2 --minutes 60"] [BINARIES=DIR])
+chaos: $(if $(BINARIES),,build) ## Test injected faults under counted traffic in a local cluster, with the release binaries ([CHAOS="--seed 2 --minutes 60"] [BINARIES=DIR])
 	hack/chaos.sh "$(or $(BINARIES),$(TARGET)/release)" $(CHAOS)
 
-conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…] [FEATURES=all] [PROXY_PROFILE=Lean], see docs/reference/conformance.md)
+conformance: ## Run the Gateway API conformance tests ([PROFILES=…] [TESTS=…] [FEATURES=all] [PROXY_PROFILE=Lean], see docs/reference/conformance.md)
 	tests/support/cluster-tools/conformance/run.sh
 
-# The scripts in UNLINTED are exempt. Every other script is checked.
-UNLINTED := .ci/run tests/support/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh \
-	image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
-SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* examples/recipes/* hack/* hack/*/* tests/support/cluster-tools/* tests/support/cluster-tools/*/*))
-LINT_PYTHON := tests/long/chaos tests/support/cluster-tools/cluster tests/support/cluster-tools/bench tests/support/cluster-tools/bench-table tests/support/cluster-tools/bench-together tests/long/limits tests/long/migration tests/long/paging tests/long/edits tests/long/feature-pairs tests/long/protections tests/long/ingress-nginx tests/long/golden tests/long/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
-LINT_SHELL := $(wildcard tests/long/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
+##@ Tests of a release
+.PHONY: released-api test-release test-krew test-arm64 check-platforms test-docs
 
-.venv/linters: hack/lint-requirements.txt
-.venv/releasing: hack/releasing/requirements.txt
-.venv/cross: hack/releasing/cross-requirements.txt
-.venv/feature-pairs: tests/long/feature-pairs/requirements.txt
-.venv/migration: tests/long/migration/requirements.txt
-.venv/manual: hack/manual/requirements.txt
-.venv/manual .venv/migration .venv/linters .venv/releasing .venv/cross .venv/feature-pairs: | $(PYTHON)
-	$(PYTHON) -m pip install --quiet --disable-pip-version-check -r $^
-	touch $@
+RELEASED_COMMIT ?= 0af0fcf1d776c26b769f2808c403adf8b9188bc1
+released-api: ## Test that gateway-shared keeps the API of the released commit ([RELEASED_COMMIT=REVISION])
+	python3 hack/test_released_api.py
+	hack/released_api.py gateway-shared $(RELEASED_COMMIT)
 
-.PHONY: lint-scripts
-lint-scripts: .venv/linters .venv/manual .venv/releasing .venv/feature-pairs ## Lint the scripts with ruff, mypy and shellcheck
-	.venv/bin/ruff format --check $(LINT_PYTHON)
-	.venv/bin/ruff check $(LINT_PYTHON)
-	.venv/bin/mypy $(LINT_PYTHON)
-	$(if $(LINT_SHELL),.venv/bin/shellcheck --external-sources $(LINT_SHELL))
+test-release: .venv/releasing ## Test the packaging of a release, with the debug binaries ([BINARIES=DIR] or [DIST=dist] builds nothing)
+	$(if $(BINARIES)$(DIST),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
+	BINARIES="$(or $(BINARIES),$(TARGET)/debug)" DIST="$(DIST)" $(PYTHON) hack/releasing/test_dist.py
 
-.PHONY: lint-wording
-lint-wording: ## Check the Markdown files for words that the style guide rules out
-	hack/wording.py
+test-krew: ## Test that krew installs, runs and uninstalls the plugin
+	hack/test-krew.sh
 
-.PHONY: lint-workflows deny
-lint-workflows: .venv/linters ## Lint the GitHub workflows with actionlint
-	@tool=$$(hack/tools.py get actionlint) && "$$tool" -shellcheck .venv/bin/shellcheck .github/workflows/*.yml
+test-arm64: ## Test unoptimized arm64 builds of both binaries under qemu-user ([BINARIES=DIR] builds nothing)
+	$(if $(BINARIES),,PROFILE=dev hack/releasing/build-linux.sh arm64 $(TARGET)/arm64 gateway-agent kubectl-gateway)
+	$(if $(BINARIES),,cargo build --locked --bin kubectl-gateway)
+	hack/releasing/test-arm64.sh $(or $(BINARIES),$(TARGET)/arm64) $(TARGET)/debug/kubectl-gateway
 
-deny: ## Check the licenses, sources and, if their database is reachable, security advisories of all crates
-	@hack/releasing/deny.sh
+PLATFORMS := aarch64-apple-darwin x86_64-pc-windows-gnu
+check-platforms: .venv/cross ## Test that the plugin compiles for macOS and Windows; links and runs nothing ([PLATFORMS="RUST_TARGET …"])
+	rustup target add $(PLATFORMS)
+	PATH="$(CURDIR)/.venv/bin:$$PATH" cargo-zigbuild check --locked -p kubectl-gateway --target-dir $(TARGET)/platforms $(PLATFORMS:%=--target %)
 
-lint: lint-scripts lint-wording lint-workflows deny ## Check formatting, lints, wording and licenses; warnings are errors
-	cargo fmt --all --check
-	cargo clippy --workspace --all-targets --locked -- -D warnings
-	tests/long/fuzz/lint.sh
+test-docs: .venv/manual ## Test the field reference, the schemas for editors and the site's link check
+	$(PYTHON) hack/test_docs.py
 
-.PHONY: bench-programs bench-cluster soak
+##@ Benchmarks
+.PHONY: bench-programs bench bench-cluster bench-edits bench-limits bench-slots
+
 bench-programs:
 	cargo build --quiet --locked --release --features gateway-tools/jemalloc,gateway-agent/jemalloc --bin gateway-tools --bin gateway-agent --bin kubectl-gateway
 
@@ -297,21 +258,70 @@ bench: bench-programs ## Measure translation, queries, the request log, many pro
 bench-cluster: ## Measure any control plane that is installed in a cluster on this machine (CLASS=NAME PROCESS=NAME [ROUTES=5000])
 	hack/cluster.sh exec tests/support/cluster-tools/bench $(CLASS:%=--class %) $(PROCESS:%=--process %) --routes $(or $(ROUTES),5000) --parallel 3 --changes 15
 
-soak: bench-programs ## Make 10,000 changes under traffic, and kill the agent 20 times ([SOAK="--changes 1000 --kills 2 --seed 2"])
-	@envoy=$$(hack/tools.py get envoy) && ENVOY_BINARY="$$envoy" $(TARGET)/release/gateway-tools soak $(SOAK)
+bench-edits: .venv/feature-pairs $(if $(BINARIES),,build) ## Measure how long three kinds of edits take to be served, and the memory ([ROUTES=5000] [BINARIES=DIR])
+	@envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/edits/time_edits.py \
+	  --agent "$(or $(BINARIES),$(TARGET)/release)/gateway-agent" --envoy "$$envoy" $(ROUTES:%=--routes %)
 
-.PHONY: corpus test-scorer
-corpus: $(if $(PEER_SOURCE),$(PYTHON))
-	$(if $(PEER_SOURCE),$(PYTHON) tests/long/golden/import_cases.py "$(PEER_SOURCE)" $(TARGET)/golden)
-	@test -d "$(CASES)/translate" || { echo "error: the golden cases are not in the repository; pass a checkout of Envoy Gateway 1.9.0 as PEER_SOURCE=DIR, or cases as CORPUS=DIR" >&2; exit 1; }
+bench-limits: .venv/feature-pairs $(if $(BINARIES),,build) ## Measure how long a neighbor's change takes beside the largest objects ([ROUTES=1000] [BINARIES=DIR])
+	@$(RUN_LIMITS) --agent "$(or $(BINARIES),$(TARGET)/release)/gateway-agent" --routes $(or $(ROUTES),1000) --changes 7 $(LIMITS)
 
-test-scorer: $(PYTHON) ## Test the scorer of the golden cases, and that tests/long/golden/known.yaml excuses no lost protection
-	$(PYTHON) tests/long/golden/test_golden.py
+bench-slots: .venv/feature-pairs ## Count Envoy's instructions for a request without and with filter slots; needs Valgrind ([BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
+	@envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/edits/bench_slots.py \
+	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy"
 
-score: corpus test-scorer ## Compare the output with Envoy Gateway's, except for the differences in tests/long/golden/known.yaml (PEER_SOURCE=DIR or CORPUS=DIR [PAIRS=DIR] [SCORE="--only xds/jwt"])
-	cargo build --locked --bin kubectl-gateway
-	$(THREADS) CORPUS=$(abspath $(CASES)) cargo test --locked --workspace --test properties -- --ignored $(if $(PEER_SOURCE),--skip golden_infra_inputs)
-	$(PYTHON) tests/long/golden/score.py --bin $(TARGET)/debug/kubectl-gateway $(CASE_SET) $(SCORE)
+##@ Parts of `make lint`
+.PHONY: lint-scripts lint-wording lint-workflows deny
+
+# The scripts in UNLINTED are exempt. Every other script is checked.
+UNLINTED := .ci/run tests/support/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh \
+	image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
+SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* examples/recipes/* hack/* hack/*/* tests/support/cluster-tools/* tests/support/cluster-tools/*/*))
+LINT_PYTHON := tests/long/chaos tests/support/cluster-tools/cluster tests/support/cluster-tools/bench tests/support/cluster-tools/bench-table tests/support/cluster-tools/bench-together tests/long/limits tests/long/migration tests/long/paging tests/long/edits tests/long/feature-pairs tests/long/protections tests/long/ingress-nginx tests/long/golden tests/long/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
+LINT_SHELL := $(wildcard tests/long/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
+
+lint-scripts: .venv/linters .venv/manual .venv/releasing .venv/feature-pairs ## Lint the scripts with ruff, mypy and shellcheck
+	.venv/bin/ruff format --check $(LINT_PYTHON)
+	.venv/bin/ruff check $(LINT_PYTHON)
+	.venv/bin/mypy $(LINT_PYTHON)
+	$(if $(LINT_SHELL),.venv/bin/shellcheck --external-sources $(LINT_SHELL))
+
+lint-wording: ## Check the Markdown files for words that the style guide rules out
+	hack/wording.py
+
+lint-workflows: .venv/linters ## Lint the GitHub workflows with actionlint
+	@tool=$$(hack/tools.py get actionlint) && "$$tool" -shellcheck .venv/bin/shellcheck .github/workflows/*.yml
+
+deny: ## Check the licenses, sources and, if their database is reachable, security advisories of all crates
+	@hack/releasing/deny.sh
+
+##@ Tests that the generated files are current; with BLESS=1, each is a part of `make generate`
+.PHONY: crds schemas fields protos
+
+crds: ## Test that the CRD files match the Rust types
+	cargo test --locked --workspace --features gateway-api/crds --test crds
+
+schemas: ## Test that the JSON schemas of the commands' output match the Rust types
+	cargo test --locked --workspace --features gateway-shared/schemas --test schemas
+
+fields: ## Test that the field reference and the schemas for editors match the CRD files
+	hack/docs.py fields
+
+# The generator runs once, so optimizing these costs more than it saves.
+UNOPTIMIZED := prost-reflect prost-types regex-automata
+protos: ## Test that the generated protobuf code matches the .proto files
+	cargo test --locked $(CARGO_FLAGS) $(UNOPTIMIZED:%=--config profile.dev.package.%.opt-level=0) -p gateway-proto --features generator --test generated
+
+# The Python environments.
+.venv/linters: hack/lint-requirements.txt
+.venv/releasing: hack/releasing/requirements.txt
+.venv/cross: hack/releasing/cross-requirements.txt
+.venv/feature-pairs: tests/long/feature-pairs/requirements.txt
+.venv/migration: tests/long/migration/requirements.txt
+.venv/manual: hack/manual/requirements.txt
+.venv/manual .venv/migration .venv/linters .venv/releasing .venv/cross .venv/feature-pairs: | $(PYTHON)
+	$(PYTHON) -m pip install --quiet --disable-pip-version-check -r $^
+	touch $@
 
 $(PYTHON):
 	python3 -m venv .venv
