@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use gateway_api::kubernetes::metadata::{AdmissionError, ObjectKey};
-use gateway_findings::catalogue::{FILE_BROKEN, REJECTED, SNAPSHOT_HELD_BACK, has_code};
+use gateway_findings::columns::{FindingTraits, RequestEffect};
 use gateway_findings::report::{LayerName, Report};
 use gateway_resources::Resources;
 use gateway_trace::report::Trace;
@@ -25,8 +25,8 @@ impl RecordedRejections {
         for report in reports {
             let id = (report.object.kind.clone(), report.object.object_key());
             let mut findings = report.layers.iter().flat_map(|layer| &layer.findings);
-            if let Some(finding) =
-                findings.find(|finding| has_code(finding, &[SNAPSHOT_HELD_BACK, REJECTED, FILE_BROKEN]))
+            if let Some(finding) = findings
+                .find(|finding| FindingTraits::of_code(&finding.code).means(RequestEffect::EarlierVersionServes))
             {
                 rejections
                     .outdated

@@ -11,6 +11,10 @@ pub struct FindingTraits {
     pub persistence: ProblemPersistence,
     /// Whether a user may want them.
     pub intent: UserIntent,
+    /// What has them.
+    pub scope: ProblemScope,
+    /// What follows the object's name in the headline for such a warning, if it has its own words: `is slow`.
+    pub headline: Option<&'static str>,
     pub(crate) bases: &'static [ProblemBasis],
     pub(crate) effects: &'static [RequestEffect],
 }
@@ -33,6 +37,21 @@ pub enum ProblemPersistence {
     Lasting,
     /// `wait` continues: start-up, warming and the issuance of certificates take time.
     Transient,
+    /// The same, and every new fleet passes through it. Views then say "starting" instead of "broken".
+    Startup,
+}
+
+/// What has a problem.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProblemScope {
+    /// The object that reports it.
+    Object,
+    /// One backend in a proxy. It is only a warning for an object that covers several Routes.
+    Backend,
+    /// An Envoy listener. Each object on it reports the problem, and `status` groups them.
+    Listener,
+    /// The same for a whole fleet.
+    Fleet,
 }
 
 /// Whether a user may want a problem. Any warning can be acknowledged.
@@ -65,12 +84,18 @@ pub enum ProblemBasis {
     Namespace,
     /// Nothing but its reference, so it repeats at each field with the same one.
     Referent,
+    /// Which kinds a reference may name. A controller may support others.
+    ReferentKind,
     /// The ReferenceGrants. The problem holds whether or not the referenced object exists.
     Grant,
     /// The contents of a Secret or ConfigMap, which another object may name.
     Secret,
     /// The EnvoyProxies of a Gateway. If several are merged, the problem is on the Gateway, without a field.
     EnvoyProxy,
+    /// The pods of the Service that its field names. The plugin adds why none is ready.
+    ReadyPods,
+    /// The certificate in a Secret that exists. The plugin adds what cert-manager reports.
+    Certificate,
 }
 
 /// What a problem says about requests.
@@ -82,6 +107,12 @@ pub enum RequestEffect {
     BackendUnreached,
     /// Those that reach the rule don't fail, whatever the controller is.
     RuleStillServes,
+    /// They don't reach the proxies, because the Gateway's Service doesn't lead to the listener.
+    ClientsKeptOut,
+    /// They wait in Envoy or at the backend.
+    RequestsWait,
+    /// An earlier version of the object serves them.
+    EarlierVersionServes,
 }
 
 impl FindingTraits {
@@ -90,6 +121,8 @@ impl FindingTraits {
         rule_source: RuleSource::Envoy,
         persistence: ProblemPersistence::Lasting,
         intent: UserIntent::Mistake,
+        scope: ProblemScope::Object,
+        headline: None,
         bases: &[],
         effects: &[],
     };

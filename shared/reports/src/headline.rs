@@ -23,21 +23,6 @@ pub struct Headline<'r> {
     pub finding: Option<&'r Finding>,
 }
 
-/// The predicates of the warnings that have one of their own.
-const WARNINGS: [(FindingType, &str); 11] = [
-    (catalogue::CONNECTIONS_FAIL, "loses connections"),
-    (catalogue::ENDPOINT_FAILS, "has a failing endpoint"),
-    (catalogue::SLOWER, "is slow"),
-    (catalogue::FEWER_SUCCEED, "is worse than before"),
-    (catalogue::TRAFFIC_STOPPED, "has lost its traffic"),
-    (catalogue::NEAR_TIMEOUT, "is slow"),
-    (catalogue::REQUESTS_HANG, "is stuck"),
-    (catalogue::REQUESTS_QUEUE, "is slow"),
-    (catalogue::STANDBY_SERVES, "is served by a standby"),
-    (catalogue::CERTIFICATE_EXPIRES, "will break soon"),
-    (catalogue::PROXY_RESTARTS, "is unstable"),
-];
-
 impl<'r> Headline<'r> {
     /// The headline of `report`.
     pub fn of(report: &'r Report) -> Self {
@@ -139,10 +124,8 @@ fn broken_predicate(object: &ReportedObject, layer: &Layer, finding: Option<&Fin
 }
 
 fn warning_predicate(object: &ReportedObject, finding: &Finding) -> &'static str {
-    for (definition, predicate) in WARNINGS {
-        if has_code(finding, &[definition]) {
-            return predicate;
-        }
+    if let Some(predicate) = FindingTraits::of_code(&finding.code).headline {
+        return predicate;
     }
     // A failure of the traffic layer is a warning while other requests succeed.
     let is_failure = CATALOGUE.iter().any(|definition| {

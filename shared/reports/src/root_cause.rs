@@ -1,36 +1,14 @@
 //! The cause that the problems of several objects have in common.
 
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
-use gateway_findings::catalogue::{self, FindingType};
+use gateway_findings::catalogue;
+use gateway_findings::columns::ProblemScope;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
 use serde::{Deserialize, Serialize};
 
 use crate::facts::ExplainContext;
 use crate::facts::provenance::GeneratedResources;
-
-/// The problems of a whole fleet, which each of its objects reports as its own.
-const OF_FLEET: [FindingType; 12] = [
-    catalogue::SNAPSHOT_HELD_BACK,
-    catalogue::NO_PROXY,
-    catalogue::PROXY_NOT_CONNECTED,
-    catalogue::NOT_ENOUGH_PROXIES,
-    catalogue::PROXY_RESTARTS,
-    catalogue::PROXY_HANGS,
-    catalogue::NO_SERVICE,
-    catalogue::ROLLOUT_STUCK,
-    catalogue::LOAD_BALANCER_FAILS,
-    catalogue::NO_ADDRESS,
-    catalogue::NOBODY_COUNTS,
-    catalogue::LIMITS_NOT_TOLD,
-];
-
-/// The same for one of its Envoy listeners.
-const OF_LISTENER: [FindingType; 3] = [
-    catalogue::PORT_TAKEN,
-    catalogue::LISTENER_WARMING,
-    catalogue::LISTENER_UNREACHABLE,
-];
 
 /// The identity of a cause. It doesn't depend on counts, addresses or wording.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -92,14 +70,14 @@ pub(crate) fn blame_fleet<'p>(
     problems: impl IntoIterator<Item = &'p mut Problem>,
 ) {
     for problem in problems {
-        let is_of_listener = OF_LISTENER.contains(&problem.code);
-        if (is_of_listener || OF_FLEET.contains(&problem.code))
+        let scope = problem.columns().scope;
+        if matches!(scope, ProblemScope::Listener | ProblemScope::Fleet)
             && problem.caused_by.is_none()
             && problem.object == *subject
             && let Some(owner) = fleet_owner(context, ir_key)
         {
             let mut root = problem.code.problem(owner, problem.cause.clone());
-            if is_of_listener {
+            if scope == ProblemScope::Listener {
                 root = root.at(Vec::from_iter(generated.listeners.clone()).join(" "));
             }
             problem.caused_by = Some(Box::new(root));

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use gateway_evidence::grpc_status;
-use gateway_findings::catalogue::{LISTENER_UNREACHABLE, NO_SERVICE, has_code};
+use gateway_findings::columns::{FindingTraits, RequestEffect};
 use gateway_findings::fix::Fix;
 use gateway_findings::report::{API_VERSION, Finding, ReportSource, ReportedObject, Severity, Verdict};
 
@@ -382,7 +382,7 @@ pub struct Flag {
 
 /// Whether `finding` says that the Gateway's Service doesn't lead to the listener.
 pub(crate) fn keeps_clients_out(finding: &Finding) -> bool {
-    finding.severity == Severity::Error && has_code(finding, &[NO_SERVICE, LISTENER_UNREACHABLE])
+    finding.severity == Severity::Error && FindingTraits::of_code(&finding.code).means(RequestEffect::ClientsKeptOut)
 }
 
 impl Trace {

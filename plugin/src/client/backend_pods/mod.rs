@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_findings::catalogue::{NO_READY_ENDPOINTS, POLICY_UNFIT, SERVICE_BYPASSED, SERVICE_UNAVAILABLE};
+use gateway_findings::catalogue::{NO_READY_ENDPOINTS, POLICY_UNFIT};
+use gateway_findings::columns::{FindingTraits, ProblemBasis};
 use gateway_findings::report::{Fact, Finding};
 use gateway_plugin_input::exit::Failure;
 use gateway_reports::starting;
@@ -125,9 +126,7 @@ fn add_as_evidence(finding: &mut Finding, diagnosis: Diagnosis) {
 /// The field of `finding`, if a Service without ready pods can be its cause.
 pub(super) fn field(finding: &Finding) -> Option<Field> {
     let path = finding.path.as_ref()?;
-    let is_about_service = [NO_READY_ENDPOINTS, SERVICE_UNAVAILABLE, SERVICE_BYPASSED]
-        .iter()
-        .any(|finding_type| finding_type.code() == finding.code);
+    let is_about_service = FindingTraits::of_code(&finding.code).rests_on(ProblemBasis::ReadyPods);
     let is_about_policy_backend = finding.code == POLICY_UNFIT.code() && path.contains(".backendRef");
     if !is_about_service && !is_about_policy_backend {
         return None;

@@ -9,7 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::certificate::{ISSUER_ANNOTATION, VALID_FROM};
-use gateway_findings::catalogue::{CERTIFICATE_EXPIRES, CERTIFICATE_INVALID, NO_SUCH_CERTIFICATE, has_code};
+use gateway_findings::catalogue::{NO_SUCH_CERTIFICATE, has_code};
+use gateway_findings::columns::{FindingTraits, ProblemBasis};
 use gateway_findings::fix::Action;
 use gateway_findings::report::{Fact, Finding};
 use gateway_findings::shell::ShellCommand;
@@ -128,9 +129,8 @@ impl SecretFacts {
             return;
         }
 
-        let is_about_content = has_code(finding, &[CERTIFICATE_INVALID, CERTIFICATE_EXPIRES])
-            && finding.path.is_none()
-            && !has_fact(finding, VALID_FROM);
+        let is_about_content =
+            is_about_certificate(finding) && finding.path.is_none() && !has_fact(finding, VALID_FROM);
         if let Some(problem) = &issuance.problem {
             finding.evidence.push(Fact::new("not issued", problem));
         } else if !is_about_content {
@@ -146,6 +146,10 @@ fn has_fact(finding: &Finding, label: &str) -> bool {
     finding.evidence.iter().any(|fact| fact.label == label)
 }
 
+fn is_about_certificate(finding: &Finding) -> bool {
+    FindingTraits::of_code(&finding.code).rests_on(ProblemBasis::Certificate)
+}
+
 fn not_read(why: &str) -> Fact {
     Fact::new(ISSUANCE, format!("cert-manager not checked: {why}"))
 }
@@ -154,7 +158,7 @@ fn not_read(why: &str) -> Fact {
 pub(super) fn site(finding: &Finding) -> Option<SecretSite> {
     let kind = ObjectKind::named(&finding.object.kind)?;
     let key = finding.object.object_key();
-    if kind == ObjectKind::Secret && has_code(finding, &[CERTIFICATE_INVALID, CERTIFICATE_EXPIRES]) {
+    if kind == ObjectKind::Secret && is_about_certificate(finding) {
         return Some(SecretSite::Secret(key));
     }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Cell;
-use gateway_findings::catalogue::{FIELD_NOT_READ, FILE_BROKEN};
+use gateway_findings::columns::{FindingTraits, RuleSource};
 use gateway_findings::installation_check::MigrationDifference;
 use gateway_findings::report::{Finding, ReportedObject, Severity};
 use gateway_findings::words::list;
@@ -87,7 +87,7 @@ fn group_keys(found: &PreviewFinding) -> Vec<GroupKey<'_>> {
     let place = origin.map(|origin| (origin, finding.path.as_deref()));
 
     // Errors in files often have the same words, so only those with the same words at the same place are one.
-    let is_file_error = finding.code == FILE_BROKEN.code() || finding.code == FIELD_NOT_READ.code();
+    let is_file_error = FindingTraits::of_code(&finding.code).rule_source == RuleSource::File;
     match (is_file_error, place.is_some()) {
         (true, true) => vec![key(cause, place)],
         (true, false) => Vec::new(),

@@ -25,8 +25,7 @@ use gateway_documents::pointer::string_at;
 use gateway_evidence::assumed::placeholder_endpoint_slice;
 use gateway_evidence::live::KindAndKey;
 use gateway_findings::catalogue::{
-    BACKEND_INVALID, BACKEND_NOT_IN_FILES, FILTER_NOT_RESOLVED, LISTENER_CONFLICT, NO_SUCH_BACKEND,
-    NO_SUCH_CERTIFICATE, NO_SUCH_SECTION, RULE_NOT_USED,
+    BACKEND_NOT_IN_FILES, LISTENER_CONFLICT, NO_SUCH_BACKEND, NO_SUCH_CERTIFICATE, NO_SUCH_SECTION,
 };
 use gateway_findings::columns::ProblemBasis;
 use gateway_findings::report::{Finding, ReportedObject};
@@ -693,7 +692,7 @@ impl Search<'_> {
                         format!("only the Gateway's controller knows the group {group}"),
                     ));
                 } else {
-                    unknowns.add_doubt(from, path, &[FILTER_NOT_RESOLVED, BACKEND_INVALID, RULE_NOT_USED], why);
+                    unknowns.add_doubt(from, path, ProblemBasis::ReferentKind.entries(), why);
                 }
             },
         );

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use gateway_evidence::live::LiveEvidence;
 use gateway_evidence::requests::{RuleId, RuleRequests, TrafficHealth};
-use gateway_findings::catalogue::{REQUESTS_HANG, REQUESTS_QUEUE, SLOWER, TRAFFIC_STOPPED};
+use gateway_findings::catalogue::{SLOWER, TRAFFIC_STOPPED};
+use gateway_findings::columns::RequestEffect;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::Severity;
 use gateway_translate::decision::RouteKind;
@@ -193,7 +194,6 @@ fn remove_consequences(problems: &mut Vec<RuleProblem>, live: &LiveEvidence) {
         if found.problem.code == TRAFFIC_STOPPED {
             return live.request_gaps.is_empty() && others.all(|other| other.problem.severity == Severity::Info);
         }
-        found.problem.code != SLOWER
-            || !others.any(|other| [REQUESTS_HANG, REQUESTS_QUEUE].contains(&other.problem.code))
+        found.problem.code != SLOWER || !others.any(|other| other.problem.columns().means(RequestEffect::RequestsWait))
     });
 }

@@ -14,6 +14,7 @@ use gateway_evidence::live::{AdminFacts, EndpointCount, InfraFacts, MaybeKnown, 
 use gateway_evidence::requests::RuleId;
 use gateway_evidence::service::ServiceState;
 use gateway_findings::catalogue::{self, FindingType};
+use gateway_findings::columns::{ProblemScope, RequestEffect};
 use gateway_findings::distribution::Distribution;
 use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::report::{LayerName, ReportedObject, Severity};
@@ -195,8 +196,8 @@ impl<'a> ProxyObservations<'a> {
                 Err(reason) => self.unknown_reasons.push(reason),
             }
             // These problems quote the change that isn't applied.
-            let about_service = [catalogue::NO_SERVICE, catalogue::LISTENER_UNREACHABLE];
-            if infra.unapplied.is_none() || !self.problems.iter().any(|found| about_service.contains(&found.code)) {
+            let is_about_service = |found: &Problem| found.columns().means(RequestEffect::ClientsKeptOut);
+            if infra.unapplied.is_none() || !self.problems.iter().any(is_about_service) {
                 self.problems.extend(rollout::stuck(context, ir_key, subject));
             }
             if let Some(MaybeKnown::Is(ServiceState::Present(service))) = &infra.service {
@@ -385,13 +386,8 @@ impl<'a> FleetResources<'a> {
 
         if !is_of_one_route(self.subject) {
             // One backend being down doesn't affect the others.
-            let about_backends = [
-                catalogue::CLUSTER_WARMING,
-                catalogue::NO_HEALTHY_ENDPOINT,
-                catalogue::NO_CONNECTION,
-            ];
             for problem in &mut problems {
-                if about_backends.contains(&problem.code) {
+                if problem.columns().scope == ProblemScope::Backend {
                     problem.severity = Severity::Warning;
                 }
             }
