@@ -29,7 +29,7 @@ def check_folder(folder: Path, files: dict[str, str], *, bless: bool) -> list[st
     existing = {path.name: path.read_text(encoding="utf-8") for path in folder.glob("[!.]*")}
     stale = sorted(name for name in {*existing, *files} if existing.get(name) != files.get(name))
     if not bless:
-        return [f"{os.path.relpath(folder / name)} does not match the CRDs. Run: BLESS=1 make fields" for name in stale]
+        return [f"{os.path.relpath(folder / name)} does not match the CRDs. Run: make generate" for name in stale]
     folder.mkdir(parents=True, exist_ok=True)
     for name in stale:
         if name in files:

@@ -183,7 +183,7 @@ class Reference:
     def page(self, crd: Crd) -> str:
         paragraphs = [
             f"# {crd.kind}",
-            "<!-- Generated from the CRD by `BLESS=1 make fields`. -->",
+            "<!-- Generated from the CRD by `make generate`. -->",
             prose(crd.schema["description"]),
             f"`apiVersion: {crd.group}/{crd.version}`. Headings are paths below `spec`. "
             "[Fields](../../fields.md) explains the types, and lists what is not fully supported.",

@@ -1,5 +1,5 @@
 //! The JSON schemas in `docs/schema` match the types of the commands' output. `make schemas` runs this.
-#![expect(clippy::unwrap_used, reason = "a schema that can't be written fails the test")]
+#![expect(clippy::unwrap_used, reason = "a schema that can't be serialized fails the test")]
 
 use std::path::Path;
 
@@ -17,19 +17,11 @@ use gateway_reports::proxies::ProxyList;
 use gateway_trace::report::Trace;
 use schemars::{JsonSchema, schema_for};
 
-/// Holds the schema of `T` to the file that documents it; `BLESS=1` writes it.
+/// Holds the schema of `T` to the file that documents it.
 fn assert_schema<T: JsonSchema>(name: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/schema").join(name);
     let schema = serde_json::to_string_pretty(&schema_for!(T)).unwrap() + "\n";
-    if std::env::var_os("BLESS").is_some() {
-        std::fs::write(&path, &schema).unwrap();
-    }
-    let written = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(
-        written == schema,
-        "{} isn't what the types say; `BLESS=1 make schemas` writes it",
-        path.display()
-    );
+    gateway_bless::assert_generated(path, &schema);
 }
 
 #[test]

@@ -64,13 +64,5 @@ fn assert_matches_file(name: &str, both: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("snapshots")
         .join(format!("{name}.txt"));
-    if std::env::var_os("BLESS").is_some() {
-        std::fs::write(&path, both).unwrap();
-    }
-    let written = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(
-        written == both,
-        "{} isn't what is printed; BLESS=1 writes it:\n{both}",
-        path.display()
-    );
+    gateway_bless::assert_snapshot(path, both);
 }

@@ -73,12 +73,6 @@ mod tests {
     fn documented_json_schema_matches_the_report() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/schema/conversion.json");
         let schema = serde_json::to_string_pretty(&schemars::schema_for!(ReviewedReport<'_>)).unwrap() + "\n";
-        if std::env::var_os("BLESS").is_some() {
-            std::fs::write(path, &schema).unwrap();
-        }
-        assert!(
-            std::fs::read_to_string(path).unwrap_or_default() == schema,
-            "{path} is out of date; BLESS=1 writes it"
-        );
+        gateway_bless::assert_generated(path, &schema);
     }
 }

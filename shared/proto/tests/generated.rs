@@ -1,10 +1,10 @@
-//! Checks that the files in `src/generated` match the `.proto` files. `BLESS=1` rewrites them. No protoc is needed.
+//! Checks that the files in `src/generated` match the `.proto` files. `make generate` writes them, without protoc.
 
 use std::error::Error;
 use std::fs;
 use std::path::Path;
 
-const HEADER: &str = "//! Generated from the `.proto` files by `BLESS=1 make protos`. Do not edit.\n\n";
+const HEADER: &str = "//! Generated from the `.proto` files by `make generate`. Do not edit.\n\n";
 
 /// Each protobuf package, and the module that it becomes.
 const MODULES: [(&str, &str); 4] = [
@@ -51,14 +51,6 @@ fn generated_code_matches_the_proto_files() {
 
     for (package, module) in MODULES {
         let code = fs::read_to_string(output.join(format!("{package}.rs"))).unwrap();
-        let expected = format!("{HEADER}{code}");
-        let path = format!("src/generated/{module}.rs");
-        if std::env::var_os("BLESS").is_some() {
-            fs::write(&path, &expected).unwrap();
-        }
-        assert!(
-            fs::read_to_string(&path).unwrap() == expected,
-            "{path} is out of date; run BLESS=1 make protos"
-        );
+        gateway_bless::assert_generated(format!("src/generated/{module}.rs"), &format!("{HEADER}{code}"));
     }
 }

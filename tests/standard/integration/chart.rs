@@ -422,7 +422,7 @@ fn schema(prefix: &str) -> Value {
 fn generated_chart_files_are_current() {
     let need = |need: &RbacRequirement| json!({ "scope": format!("{:?}", need.scope), "when": format!("{:?}", need.when), "rule": need.rule("{namespace}") });
     let tables = json!({
-        "$comment": "Generated from shared/install by BLESS=1 make test. Do not edit.",
+        "$comment": "Generated from shared/install by make generate. Do not edit.",
         "images": { "envoyProxy": ENVOY_PROXY_IMAGE, "ratelimit": RATE_LIMIT_IMAGE },
         "keys": *KEYS,
         "needs": RBAC_REQUIREMENTS.iter().map(need).collect::<Vec<_>>(),
@@ -432,12 +432,12 @@ fn generated_chart_files_are_current() {
     for (name, wanted) in [("files/tables.json", tables), ("values.schema.json", schema)] {
         let path = helm::chart().join(name);
         let read = || serde_json::from_slice::<Value>(&std::fs::read(&path).unwrap_or_default()).unwrap_or_default();
-        if std::env::var_os("BLESS").is_some() && read() != wanted {
+        if gateway_bless::is_requested() && read() != wanted {
             std::fs::write(&path, format!("{wanted:#}\n")).unwrap();
         }
         assert!(
             read() == wanted,
-            "agent/chart/{name} is outdated; BLESS=1 writes it: {:#?}",
+            "agent/chart/{name} is out of date; run `make generate`: {:#?}",
             changes(&read(), &wanted)
         );
     }

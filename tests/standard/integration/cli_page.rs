@@ -1,5 +1,4 @@
-//! `docs/reference/cli.md` is the help of every command, with what an example of it prints;
-//! `BLESS=1 cargo test --workspace --test integration cli_page` writes it.
+//! `docs/reference/cli.md` is the help of every command, with what an example of it prints. `make generate` writes it.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -107,12 +106,5 @@ fn cli_reference_page_matches_help_and_example_output() {
             page.push_str(shown);
         }
     }
-    if std::env::var_os("BLESS").is_some() {
-        std::fs::write("docs/reference/cli.md", &page).unwrap();
-    }
-    let written = std::fs::read_to_string("docs/reference/cli.md").unwrap_or_default();
-    assert!(
-        written == page,
-        "docs/reference/cli.md isn't what the program says; BLESS=1 writes it"
-    );
+    gateway_bless::assert_generated("docs/reference/cli.md", &page);
 }

@@ -1,4 +1,4 @@
-//! Checks that the CRD files that the binaries embed are those of the types. `BLESS=1 make crds` writes them.
+//! Checks that the CRD files that the binaries embed are those of the types. `make generate` writes them.
 
 mod generate;
 mod kubernetes;
@@ -13,15 +13,6 @@ fn embedded_crd_files_equal_those_generated_from_the_types() {
         let path = folder
             .join(crd["spec"]["names"]["plural"].as_str().unwrap())
             .with_extension("json");
-        let text = format!("{crd:#}\n");
-        if std::env::var_os("BLESS").is_some() {
-            std::fs::write(&path, &text).unwrap();
-        }
-        let current = std::fs::read_to_string(&path).unwrap_or_default();
-        assert!(
-            current == text,
-            "{} is out of date: run BLESS=1 make crds",
-            path.display()
-        );
+        gateway_bless::assert_generated(path, &format!("{crd:#}\n"));
     }
 }

@@ -1,4 +1,4 @@
-# Every key of a values file. The plugin checks and resolves values with this table. `BLESS=1 make test` generates the
+# Every key of a values file. The plugin checks and resolves values with this table. `make generate` writes the
 # chart's copy of it, and the chart's schema.
 #
 #   type       what the value must be; see `Type` in keys.rs

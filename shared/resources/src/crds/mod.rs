@@ -1,4 +1,4 @@
-//! The CustomResourceDefinitions of `gateway.envoyproxy.io`. `BLESS=1 make crds` generates the files from the types.
+//! The CustomResourceDefinitions of `gateway.envoyproxy.io`. `make generate` writes the files from the types.
 
 use serde_json::{Value, json};
 

@@ -135,7 +135,7 @@ fn assert_accessible(browser: &mut Browser, page: &str) {
             .iter()
             .find(|(of, at, light, _)| (*of, *at, *light) == (page, width, dark));
         if let Some((_, _, _, name)) = picture
-            && std::env::var_os("BLESS").is_some()
+            && gateway_bless::is_requested()
         {
             let bytes = STANDARD.decode(browser.screenshot()).expect("a picture");
             let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/pictures");

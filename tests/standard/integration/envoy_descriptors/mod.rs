@@ -1,6 +1,5 @@
-//! The three checked-in descriptor files match Envoy's API in `tests/support/envoy-api`, and the `envoy-types` package. They are
-//! checked in so that a build needs only its sources. `BLESS=1 cargo test --workspace --test integration envoy_descriptors`
-//! writes them.
+//! The three checked-in descriptor files match Envoy's API in `tests/support/envoy-api`, and the `envoy-types` package.
+//! They are checked in so that a build needs only its sources. `make generate` writes them.
 
 #![expect(clippy::panic, clippy::unwrap_used, reason = "a test that can't go on has failed")]
 
@@ -11,7 +10,7 @@ use std::fmt::Write as _;
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::{env, fs};
+use std::{fs, io};
 
 use flate2::Compression;
 use flate2::read::GzDecoder;
@@ -28,10 +27,7 @@ const API: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/support/envoy-api/api.bi
 #[test]
 fn checked_in_envoy_descriptors_match_their_sources() {
     let package = fs::read(package().join("src/generated/types.bin")).unwrap();
-    let mut api = Vec::new();
-    GzDecoder::new(fs::File::open(API).unwrap())
-        .read_to_end(&mut api)
-        .unwrap();
+    let api = unpacked(Path::new(API)).unwrap();
     let mut pool = DescriptorPool::decode(api.as_slice()).unwrap();
     // The package is older, but it also has the APIs of other projects, such as the rate limit service.
     let package = DescriptorPool::decode(package.as_slice()).unwrap();
@@ -42,31 +38,31 @@ fn checked_in_envoy_descriptors_match_their_sources() {
     assert_has_all_fields(&pool, &package);
 
     let set = stripped(&pool);
-    let files = [
-        ("envoy.binpb.gz", set.encode_to_vec()),
-        ("rules.txt.gz", rules::table(&pool).into_bytes()),
-        ("map_shapes.rs", map_shapes(&set).into_bytes()),
-    ];
-    for (name, wanted) in files {
-        let file = Path::new(FOLDER).join(name);
-        let is_packed = name.ends_with(".gz");
-        if env::var_os("BLESS").is_some() {
-            let mut packed = GzEncoder::new(Vec::new(), Compression::best());
-            packed.write_all(&wanted).unwrap();
-            let packed = packed.finish().unwrap();
-            fs::write(&file, if is_packed { &packed } else { &wanted }).unwrap();
-        }
-        let mut written = fs::read(&file).unwrap();
-        if is_packed {
-            let packed = std::mem::take(&mut written);
-            GzDecoder::new(packed.as_slice()).read_to_end(&mut written).unwrap();
-        }
-        assert!(
-            written == wanted,
-            "{} is not current; BLESS=1 writes it",
-            file.display()
-        );
+    let folder = Path::new(FOLDER);
+    assert_packed(&folder.join("envoy.binpb.gz"), &set.encode_to_vec());
+    assert_packed(&folder.join("rules.txt.gz"), rules::table(&pool).as_bytes());
+    gateway_bless::assert_generated(folder.join("map_shapes.rs"), &map_shapes(&set));
+}
+
+fn unpacked(file: &Path) -> io::Result<Vec<u8>> {
+    let mut content = Vec::new();
+    GzDecoder::new(fs::File::open(file)?).read_to_end(&mut content)?;
+    Ok(content)
+}
+
+/// Asserts that the generated gzip `file` holds `wanted`.
+fn assert_packed(file: &Path, wanted: &[u8]) {
+    if unpacked(file).is_ok_and(|content| content == wanted) {
+        return;
     }
+    let name = file.display();
+    assert!(
+        gateway_bless::is_requested(),
+        "{name} is out of date; run `make generate`"
+    );
+    let mut packed = GzEncoder::new(Vec::new(), Compression::best());
+    packed.write_all(wanted).unwrap();
+    fs::write(file, packed.finish().unwrap()).unwrap();
 }
 
 /// Asserts that `pool` describes every v3 field that the generated types of `package` can encode.

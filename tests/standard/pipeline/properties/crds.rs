@@ -381,7 +381,7 @@ fn embedded_schemas_of_gateway_api_match_its_release() {
         }
     };
     let schemas = Value::Object(schemas(&text));
-    if given.is_some() && std::env::var_os("BLESS").is_some() {
+    if given.is_some() && gateway_bless::is_requested() {
         std::fs::write(PACKED, packed(&schemas.to_string())).unwrap();
     }
     let packed: Value = serde_json::from_reader(GzDecoder::new(std::fs::File::open(PACKED).unwrap())).unwrap();
