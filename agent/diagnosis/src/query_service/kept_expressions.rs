@@ -65,10 +65,12 @@ impl KeptExpressions {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Weak;
+
     use super::*;
 
     /// Compiles an expression as the trace of one request does, and returns a reference that doesn't keep it.
-    fn trace(kept: &KeptExpressions) -> std::sync::Weak<dyn Send + Sync> {
+    fn trace(kept: &KeptExpressions) -> Weak<dyn Send + Sync> {
         let of_request = ExpressionCache::new();
         let compiled = kept.lend(&of_request, || {
             of_request.begin_request();
@@ -78,16 +80,23 @@ mod tests {
         Arc::downgrade(&compiled)
     }
 
+    fn is_kept(expression: &Weak<dyn Send + Sync>) -> bool {
+        expression.strong_count() > 0
+    }
+
     #[tokio::test]
-    async fn expression_is_kept_between_requests_and_dropped_when_idle() {
+    async fn expression_is_kept_from_the_second_request_until_the_requests_pause() {
         let kept = KeptExpressions::default();
-        trace(&kept);
-        let second = trace(&kept);
-        assert!(second.ptr_eq(&trace(&kept)));
-        assert_eq!(second.strong_count(), 1);
+        let of_first_request = trace(&kept);
+        assert!(!is_kept(&of_first_request));
+
+        let of_second_request = trace(&kept);
+        let of_third_request = trace(&kept);
+        assert!(of_third_request.ptr_eq(&of_second_request), "it was compiled again");
+        assert_eq!(of_second_request.strong_count(), 1, "only the cache may hold it");
 
         kept.clone().drop_when_idle(Duration::from_millis(1)).await;
-        assert_eq!(second.strong_count(), 0);
+        assert!(!is_kept(&of_second_request));
     }
 
     #[tokio::test]
@@ -95,6 +104,6 @@ mod tests {
         let kept = KeptExpressions::default();
         trace(&kept);
         let concurrent = kept.lend(&ExpressionCache::new(), || trace(&kept));
-        assert_eq!(concurrent.strong_count(), 0);
+        assert!(!is_kept(&concurrent));
     }
 }

@@ -144,11 +144,17 @@ fn reconnected_proxy_gets_no_routes_before_it_has_asked_for_clusters() {
 }
 
 #[test]
-fn routes_of_unknown_content_keep_only_the_clusters_of_their_stream() {
+fn draining_routes_from_an_earlier_stream_keep_its_cluster_but_not_a_later_one() {
+    // The proxy got `r~1` and cluster A on its first stream. The second stream learns only their names and versions.
     let mut proxy = running();
     proxy.reconnect_to(&lines(&version("r~2", B)));
+
+    // The listener with `r~1` begins to drain. Cluster B is new on the second stream, so `r~1` can't refer to it.
     switch(&mut proxy, "r~2", B);
     proxy.wait(HOLD_LIMIT);
+
+    // Now no current route uses A or B.
     switch(&mut proxy, "r~2", "other");
     assert_eq!(proxy.wait(RETENTION), [format!("cluster -{B}")]);
+    assert!(proxy.loaded[&Cluster].contains_key(A));
 }

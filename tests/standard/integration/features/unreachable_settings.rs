@@ -89,8 +89,6 @@ fn stream_duration_is_only_on_the_cluster_if_the_request_timeout_is_shorter() {
 fn a_setting_that_cannot_take_effect_is_a_warning_at_its_field() {
     let delay = || of_route("faultInjection: {delay: {fixedDelay: 10s}}");
     let buffer = |limit: &str| of_route(&format!("requestBuffer: {{limit: {limit}}}"));
-    let forward_body = "filters: [{type: ExternalAuth, externalAuth: \
-                        {protocol: HTTP, http: {}, backendRef: {name: cart, port: 80}, forwardBody: {maxSize: 1000}}}]";
     let cases = [
         (
             "",
@@ -212,7 +210,7 @@ fn a_setting_that_cannot_take_effect_is_a_warning_at_its_field() {
             "requestBuffer.limit",
             "413",
         ),
-        (forward_body, vec![buffer("1Mi")], "requestBuffer.limit", "413"),
+        (FORWARD_BODY, vec![buffer("1Mi")], "requestBuffer.limit", "413"),
         (
             "",
             vec![
@@ -470,65 +468,127 @@ fn grpc_route_and_transcoder_use_http2_despite_use_client_protocol() {
     }
 }
 
-#[test]
-fn a_setting_that_breaks_a_protocol_is_a_warning_only_if_the_protocol_is_configured() {
-    let buffer = "requestBuffer: {limit: 1Mi}";
-    let limit = "requestBuffer: {limit: 1Mi, mode: LimitOnly}";
-    let spdy = "httpUpgrade: [{type: spdy/3.1}]";
-    let websocket = "httpUpgrade: [{type: websocket}]";
-    let connect = "httpUpgrade: [{type: CONNECT}]";
-    let as_client = "useClientProtocol: true";
-    let web = of_clients("grpc: {enableWeb: true}");
-    let trailers = of_clients("http1: {enableTrailers: true}");
-    let http_auth = ext_auth("", "");
-    let body_auth = ext_auth("bodyToExtAuth: {maxRequestBytes: 1000}", "");
-    let grpc_auth = route_policy("SecurityPolicy", &format!("extAuth: {{grpc: {{{TO_CART}}}}}"));
-    let forward_body = "filters: [{type: ExternalAuth, externalAuth: \
-                        {protocol: HTTP, http: {}, backendRef: {name: cart, port: 80}, forwardBody: {maxSize: 1000}}}]";
-    let h2c = "kubernetes.io/h2c";
-    let ws = "kubernetes.io/ws";
-    let none = "no findings";
-    for (protocol, rule, traffic, other, expected) in [
-        (h2c, "", as_client, web.as_str(), "gRPC-Web requests of HTTP/1 clients"),
-        (h2c, "", as_client, "", none),
-        ("http", "", as_client, &web, none),
-        (ws, "", buffer, "", "handshakes get 403: Envoy buffers"),
-        (ws, "", spdy, "", "doesn't list websocket"),
-        (ws, "", limit, "", none),
-        (ws, "", websocket, &body_auth, none),
-        ("http", "", buffer, "", none),
-        ("http", "", buffer, &trailers, "request trailers don't reach"),
-        ("http", "", limit, &trailers, none),
-        (h2c, "", buffer, &trailers, none),
-        ("http", "", spdy, &body_auth, "with `extAuth.bodyToExtAuth`"),
-        ("http", forward_body, spdy, "", "with `forwardBody`"),
-        ("http", "", spdy, &http_auth, none),
-        ("http", "", connect, &http_auth, "CONNECT requests can't be authorized"),
-        (
-            "http",
-            forward_body,
-            connect,
-            "",
-            "CONNECT requests can't be authorized",
-        ),
-        ("http", "", connect, &grpc_auth, none),
-    ] {
-        let backend = service("shop", "app", &[("10.0.0.2", 8080)]);
-        let backend = backend.replacen("port: 80", &format!("appProtocol: {protocol}, port: 80"), 1);
-        let route = checkout(&format!("{}, {rule}", TO_CART.replace("cart", "app")));
-        let documents = [GATEWAY, &backend, &route, &of_route(traffic), other];
-        let analyzed = report(&["analyze"], &documents);
-        assert!(
-            analyzed.contains(expected),
-            "{protocol}, {traffic}, {other}: {analyzed}"
-        );
-        let explained = report(&["explain", "backendtrafficpolicy/route", "-n", "shop"], &documents);
-        assert_eq!(
-            explained.contains("EGX-2230"),
-            expected != none,
-            "{traffic}: {explained}"
-        );
+const H2C: &str = "kubernetes.io/h2c";
+const WEBSOCKET: &str = "kubernetes.io/ws";
+const BUFFER: &str = "requestBuffer: {limit: 1Mi}";
+const LIMIT_ONLY: &str = "requestBuffer: {limit: 1Mi, mode: LimitOnly}";
+const SPDY_UPGRADE: &str = "httpUpgrade: [{type: spdy/3.1}]";
+const BODY_TO_AUTH: &str = "bodyToExtAuth: {maxRequestBytes: 1000}";
+const FORWARD_BODY: &str = "filters: [{type: ExternalAuth, externalAuth: \
+    {protocol: HTTP, http: {}, backendRef: {name: cart, port: 80}, forwardBody: {maxSize: 1000}}}]";
+
+/// A Route with a BackendTrafficPolicy whose settings may break a protocol.
+#[derive(Debug)]
+struct ProtocolCase {
+    traffic_spec: &'static str,
+    app_protocol: &'static str,
+    rule_members: &'static str,
+    other_policy: String,
+}
+
+fn route_with(traffic_spec: &'static str) -> ProtocolCase {
+    ProtocolCase {
+        traffic_spec,
+        app_protocol: "http",
+        rule_members: "",
+        other_policy: String::new(),
     }
+}
+
+impl ProtocolCase {
+    fn backend(self, app_protocol: &'static str) -> Self {
+        Self { app_protocol, ..self }
+    }
+
+    fn rule(self, rule_members: &'static str) -> Self {
+        Self { rule_members, ..self }
+    }
+
+    fn beside(mut self, other_policy: &str) -> Self {
+        self.other_policy = other_policy.to_owned();
+        self
+    }
+
+    fn output(&self, arguments: &[&str]) -> String {
+        let port = format!("appProtocol: {}, port: 80", self.app_protocol);
+        let backend = service("shop", "app", &[("10.0.0.2", 8080)]).replacen("port: 80", &port, 1);
+        let route = checkout(&format!("{}, {}", TO_CART.replace("cart", "app"), self.rule_members));
+        let policy = of_route(self.traffic_spec);
+        report(arguments, &[GATEWAY, &backend, &route, &policy, &self.other_policy])
+    }
+
+    fn policy_has_warning(&self) -> bool {
+        let explained = self.output(&["explain", "backendtrafficpolicy/route", "-n", "shop"]);
+        explained.contains("EGX-2230")
+    }
+
+    #[track_caller]
+    fn warns(&self, text: &str) {
+        let analyzed = self.output(&["analyze"]);
+        assert!(analyzed.contains(text), "{self:?}: {analyzed}");
+        assert!(self.policy_has_warning(), "{self:?}");
+    }
+
+    #[track_caller]
+    fn has_no_findings(&self) {
+        let analyzed = self.output(&["analyze"]);
+        assert!(analyzed.contains("no findings"), "{self:?}: {analyzed}");
+        assert!(!self.policy_has_warning(), "{self:?}");
+    }
+}
+
+#[test]
+fn use_client_protocol_is_a_warning_only_with_grpc_web_and_an_h2c_backend() {
+    let route = || route_with("useClientProtocol: true");
+    let grpc_web = of_clients("grpc: {enableWeb: true}");
+    route()
+        .backend(H2C)
+        .beside(&grpc_web)
+        .warns("gRPC-Web requests of HTTP/1 clients");
+    route().backend(H2C).has_no_findings();
+    route().beside(&grpc_web).has_no_findings();
+}
+
+#[test]
+fn setting_that_breaks_websockets_is_a_warning_only_for_a_websocket_backend() {
+    let route = |spec| route_with(spec).backend(WEBSOCKET);
+    route(BUFFER).warns("handshakes get 403: Envoy buffers");
+    route(SPDY_UPGRADE).warns("doesn't list websocket");
+    route(LIMIT_ONLY).has_no_findings();
+    let body_auth = ext_auth(BODY_TO_AUTH, "");
+    route("httpUpgrade: [{type: websocket}]")
+        .beside(&body_auth)
+        .has_no_findings();
+    route_with(BUFFER).has_no_findings();
+}
+
+#[test]
+fn request_buffer_is_a_warning_only_with_trailers_and_an_http1_backend() {
+    let trailers = of_clients("http1: {enableTrailers: true}");
+    let route = |spec| route_with(spec).beside(&trailers);
+    route(BUFFER).warns("request trailers don't reach");
+    route(LIMIT_ONLY).has_no_findings();
+    route(BUFFER).backend(H2C).has_no_findings();
+}
+
+#[test]
+fn spdy_upgrade_is_a_warning_only_if_the_authorizer_gets_the_body() {
+    let route = || route_with(SPDY_UPGRADE);
+    route()
+        .beside(&ext_auth(BODY_TO_AUTH, ""))
+        .warns("with `extAuth.bodyToExtAuth`");
+    route().rule(FORWARD_BODY).warns("with `forwardBody`");
+    route().beside(&ext_auth("", "")).has_no_findings();
+}
+
+#[test]
+fn connect_upgrade_is_a_warning_only_with_an_http_authorizer() {
+    let route = || route_with("httpUpgrade: [{type: CONNECT}]");
+    let warning = "CONNECT requests can't be authorized";
+    let grpc_auth = route_policy("SecurityPolicy", &format!("extAuth: {{grpc: {{{TO_CART}}}}}"));
+    route().beside(&ext_auth("", "")).warns(warning);
+    route().rule(FORWARD_BODY).warns(warning);
+    route().beside(&grpc_auth).has_no_findings();
 }
 
 #[test]
