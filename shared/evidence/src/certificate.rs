@@ -1,14 +1,15 @@
 //! The public details of a certificate: its names, issuer and validity period.
 
 use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_findings::problem::EvidenceKind;
 use ring::digest::{SHA256, digest};
 use x509_parser::prelude::{FromDer as _, GeneralName, Pem, X509Certificate};
 
 /// The label of a finding's evidence that names the annotation that makes cert-manager issue a missing Secret.
-pub const ISSUER_ANNOTATION: &str = "annotation";
+pub const ISSUER_ANNOTATION: &str = EvidenceKind::IssuerAnnotation.label();
 
 /// The label of a finding's evidence that says when a certificate becomes valid.
-pub const VALID_FROM: &str = "valid from";
+pub const VALID_FROM: &str = EvidenceKind::ValidFrom.label();
 
 /// A certificate, without its key.
 #[apply(output_struct!)]

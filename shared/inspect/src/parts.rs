@@ -247,7 +247,7 @@ fn secret_parts(secret: &Secret) -> Vec<ResourcePart> {
     }
 
     // List only the leaf of a certificate chain, but every CA certificate.
-    if label == LEAF_CERTIFICATE {
+    if matches!(secret.r#type, Some(Type::TlsCertificate(_))) {
         certificates.truncate(1);
     }
     certificates

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use gateway_api::names::SUPPRESS;
 use gateway_findings::installation_check::MigrationDifference;
+use gateway_findings::problem::EvidenceKind;
 use gateway_findings::report::{API_VERSION, Fact, Finding, ReportSource, ReportedObject, Severity};
 use gateway_findings::words::list;
 use gateway_trace::request::Request;
@@ -127,7 +128,7 @@ pub struct UncomparedFiles {
 }
 
 /// The label of the evidence that names a cluster that has the finding.
-pub const IN_CLUSTER: &str = "cluster";
+pub const IN_CLUSTER: &str = EvidenceKind::InCluster.label();
 
 /// What replacing the running controller with the agent would change.
 #[apply(output_struct!)]

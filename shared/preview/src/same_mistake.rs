@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use gateway_findings::catalogue::{self, has_code};
 use gateway_findings::columns::{FindingTraits, ProblemBasis};
 use gateway_findings::fix::{Action, Fix};
-use gateway_findings::report::{Fact, Finding, REFERS_TO, Severity};
+use gateway_findings::problem::EvidenceKind;
+use gateway_findings::report::{Fact, Finding, Severity};
 use gateway_findings::words::list;
 
 use crate::report::{FindingState, PreviewFinding, sort};
 
 /// The label of the evidence that stands for a joined finding: its field, its cause or both.
-pub const ALSO: &str = "also";
+pub const ALSO: &str = EvidenceKind::Also.label();
 
 /// The findings among which one mistake can repeat.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -103,7 +104,7 @@ fn has_same_reference(first: &Finding, later: &Finding) -> bool {
 }
 
 fn referent(finding: &Finding) -> Option<&Fact> {
-    finding.evidence.iter().find(|fact| fact.label == REFERS_TO)
+    EvidenceKind::RefersTo.lines(finding).next()
 }
 
 /// Names `others` in the evidence of `first`, and extends its fixes to their fields.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_api::kubernetes::metadata::{Object as _, ObjectMeta};
 use gateway_api::raw_object::RawKind;
 use gateway_findings::extension_kind::{EXTENSION, query_matches};
-use gateway_findings::problem::{LayerResult, reported, states_doubt};
+use gateway_findings::problem::{EvidenceKind, LayerResult, reported};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{
     API_VERSION, Finding, Layer, LayerCode, LayerName, ReportSource, ReportedObject, Severity, Verdict,
@@ -480,7 +480,7 @@ pub fn state_of(layers: &[Layer], is_live: bool) -> (ObjectState, Option<&Layer>
             .findings
             .iter()
             .filter(|finding| finding.severity == Severity::Warning);
-        warnings.any(states_doubt)
+        warnings.any(|finding| EvidenceKind::Uncertain.is_in(finding))
     };
     if let Some(warned) = layers
         .iter()

@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_evidence::certificate::{ISSUER_ANNOTATION, VALID_FROM};
 use gateway_findings::catalogue::{NO_SUCH_CERTIFICATE, has_code};
 use gateway_findings::columns::{FindingTraits, ProblemBasis};
 use gateway_findings::fix::Action;
+use gateway_findings::problem::EvidenceKind;
 use gateway_findings::report::{Fact, Finding};
 use gateway_findings::shell::ShellCommand;
 use gateway_plugin_input::exit::Failure;
@@ -83,7 +83,7 @@ impl SecretsOfFindings {
 
 impl SecretFacts {
     fn add_to(&self, finding: &mut Finding) {
-        let is_annotated = has_fact(finding, ISSUER_ANNOTATION);
+        let is_annotated = EvidenceKind::IssuerAnnotation.is_in(finding);
         match &self.issuer {
             Ok(SecretIssuer::CertManager(issuance)) => self.add_issuance(finding, issuance),
             Ok(SecretIssuer::NotInstalled) if is_annotated => {
@@ -130,7 +130,7 @@ impl SecretFacts {
         }
 
         let is_about_content =
-            is_about_certificate(finding) && finding.path.is_none() && !has_fact(finding, VALID_FROM);
+            is_about_certificate(finding) && finding.path.is_none() && !EvidenceKind::ValidFrom.is_in(finding);
         if let Some(problem) = &issuance.problem {
             finding.evidence.push(Fact::new("not issued", problem));
         } else if !is_about_content {
@@ -140,10 +140,6 @@ impl SecretFacts {
         finding.fix.retain(|fix| matches!(fix.action, Some(Action::Create(_))));
         finding.fix.extend(issuance.fixes.iter().cloned());
     }
-}
-
-fn has_fact(finding: &Finding, label: &str) -> bool {
-    finding.evidence.iter().any(|fact| fact.label == label)
 }
 
 fn is_about_certificate(finding: &Finding) -> bool {

@@ -62,7 +62,7 @@ pub(super) fn find_blocks(objects: &NetworkObjects, subjects: &BTreeSet<SubjectI
         };
         for block in &mut blocks {
             if is_suppressed(objects, subject, block) {
-                block.denial.finding.acknowledge();
+                block.denial.problem.acknowledge();
             }
         }
         if !blocks.is_empty() {
@@ -74,7 +74,7 @@ pub(super) fn find_blocks(objects: &NetworkObjects, subjects: &BTreeSet<SubjectI
 
 /// Whether `subject` or the Gateway of `block` acknowledges it.
 fn is_suppressed(objects: &NetworkObjects, subject: &SubjectId, block: &TrafficBlock) -> bool {
-    let code = &block.denial.finding.code;
+    let code = &block.denial.problem.code.code();
     let gateway = (ExplainKind::Gateway, block.gateway.clone());
     let mut parents = objects
         .parents
@@ -225,7 +225,7 @@ impl<'o> BlockFinder<'o> {
 impl TrafficBlock {
     /// Whether it is neither acknowledged nor contradicted by traffic.
     pub(in crate::client) fn is_warning(&self) -> bool {
-        !self.is_contradicted && self.denial.finding.acknowledged.is_none()
+        !self.is_contradicted && self.denial.problem.acknowledged.is_none()
     }
 
     fn new(denial: Denial, gateway: &ObjectKey, hop: BlockedHop, witness: Option<&SubjectId>) -> Self {

@@ -1,11 +1,12 @@
-//! The connections of one Gateway that NetworkPolicies deny, as findings with the policy to create.
+//! The connections of one Gateway that NetworkPolicies deny, as problems with the policy to create.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue::{FindingType, NETWORK_POLICY_BLOCKS_BACKEND, NETWORK_POLICY_BLOCKS_CLIENTS};
 use gateway_findings::fix::{Fix, flow_yaml};
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
 use serde_json::{Value, json};
 
@@ -16,7 +17,7 @@ use super::workloads::{BackendEndpoints, NAMESPACE_NAME, ProxyPods};
 /// Connections that NetworkPolicies deny.
 #[derive(Clone, Debug)]
 pub(super) struct Denial {
-    pub(super) finding: Finding,
+    pub(super) problem: Problem,
     /// When one of the policies was last written, in Unix seconds.
     pub(super) changed: Option<i64>,
     /// Whether it affects all endpoints.
@@ -211,16 +212,19 @@ fn denial(
         first.namespace,
         flow_yaml(spec)
     ));
-    let mut finding = definition
-        .found(reported("NetworkPolicy", first), cause)
+    let mut problem = definition
+        .problem(reported("NetworkPolicy", first), cause)
         .at(format!("spec.{path}"))
         .fact("assumes", "that the cluster's network plugin enforces NetworkPolicies")
         .fix(fix);
-    if policies.iter().any(|policy| policy.metadata.suppresses(&finding.code)) {
-        finding.acknowledge();
+    if policies
+        .iter()
+        .any(|policy| policy.metadata.suppresses(&definition.code()))
+    {
+        problem.acknowledge();
     }
     Some(Denial {
-        finding,
+        problem,
         changed: policies.iter().filter_map(|policy| policy.metadata.last_write()).max(),
         is_total: true,
     })

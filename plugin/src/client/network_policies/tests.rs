@@ -157,9 +157,9 @@ struct Checked {
 impl Checked {
     /// The code and the field of each finding.
     fn findings(&self) -> Vec<String> {
-        let findings = self.blocks.iter().map(|block| &block.denial.finding);
-        findings
-            .map(|finding| format!("{} {}", finding.code, finding.path.as_ref().unwrap()))
+        let problems = self.blocks.iter().map(|block| &block.denial.problem);
+        problems
+            .map(|problem| format!("{} {}", problem.code.code(), problem.path.as_ref().unwrap()))
             .collect()
     }
 }
@@ -297,9 +297,9 @@ async fn policies_that_the_fixes_show_end_all_blocks() {
     assert_eq!(checked.findings(), [CLIENTS, EGRESS, INGRESS]);
 
     for block in &checked.blocks {
-        let finding = &block.denial.finding;
-        let (_, spec) = finding.fix[0].text.split_once("`spec: ").unwrap();
-        scene = scene.with_policy(&finding.object.namespace, spec.trim_end_matches('`'));
+        let problem = &block.denial.problem;
+        let (_, spec) = problem.fix[0].text.split_once("`spec: ").unwrap();
+        scene = scene.with_policy(&problem.object.namespace, spec.trim_end_matches('`'));
     }
     assert_eq!(scene.check().await.findings(), [""; 0]);
 }
@@ -388,5 +388,5 @@ async fn annotation_on_the_gateway_acknowledges_the_finding_of_a_route() {
     let mut scene = scene(1).with_policy("system", "{}");
     scene.objects[4].1["metadata"]["annotations"] = json!({"explain.kubectl-gateway.io/suppress": "EGX-6112"});
     let checked = scene.check().await;
-    assert_eq!(checked.blocks[0].denial.finding.acknowledged, Some(Severity::Warning));
+    assert_eq!(checked.blocks[0].denial.problem.acknowledged, Some(Severity::Warning));
 }

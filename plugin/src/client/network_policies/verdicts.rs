@@ -1,6 +1,7 @@
 //! Adds blocks to the findings of layers and traces, unless traffic that succeeds contradicts them.
 
 use gateway_findings::columns::{FindingTraits, RequestEffect};
+use gateway_findings::problem::Problem;
 use gateway_findings::report::{Finding, Layer, Report, ReportedObject, Severity};
 
 use gateway_trace::report::{LiveResult, Rating, Trace};
@@ -41,9 +42,9 @@ pub(in crate::client) fn add_to_layer<'b>(
     amend_layer(layer, |findings| {
         for block in blocks {
             if block.is_contradicted {
-                let mut note = block.denial.finding.clone().fact("but", "recent traffic succeeds");
+                let mut note = block.denial.problem.clone().fact("but", "recent traffic succeeds");
                 note.severity = Severity::Info;
-                add_once(findings, note);
+                add_once(findings, &note);
             } else {
                 add_to_findings(findings, subject, block);
             }
@@ -53,7 +54,7 @@ pub(in crate::client) fn add_to_layer<'b>(
 
 /// Names `block` in those `findings` of `subject` that it explains, or else adds its own finding.
 fn add_to_findings(findings: &mut Vec<Finding>, subject: &ReportedObject, block: &TrafficBlock) {
-    let denial = &block.denial.finding;
+    let denial = &block.denial.problem;
     let mut is_named = false;
     for finding in findings.iter_mut() {
         if !explains(block, subject, finding) {
@@ -66,19 +67,20 @@ fn add_to_findings(findings: &mut Vec<Finding>, subject: &ReportedObject, block:
         }
     }
     if !is_named {
-        add_once(findings, denial.clone());
+        add_once(findings, denial);
     }
 }
 
-fn add_once(findings: &mut Vec<Finding>, denial: Finding) {
-    if !findings.iter().any(|other| includes(other, &denial)) {
-        findings.push(denial);
+fn add_once(findings: &mut Vec<Finding>, denial: &Problem) {
+    if !findings.iter().any(|other| includes(other, denial)) {
+        findings.push(denial.clone().into());
     }
 }
 
 /// Whether `finding` is `denial`, or a symptom that has got its fix.
-fn includes(finding: &Finding, denial: &Finding) -> bool {
-    finding == denial || (is_symptom(&finding.code) && denial.fix.iter().all(|fix| finding.fix.contains(fix)))
+fn includes(finding: &Finding, denial: &Problem) -> bool {
+    *finding == Finding::from(denial.clone())
+        || (is_symptom(&finding.code) && denial.fix.iter().all(|fix| finding.fix.contains(fix)))
 }
 
 /// Whether `finding` of `route` says that connections to the backend of `block` fail.
@@ -100,7 +102,7 @@ pub(in crate::client) fn add_to_trace(trace: &mut Trace, subject: &ReportedObjec
             continue;
         }
         if matches!(block.hop, BlockedHop::Listener { .. }) {
-            add_once(&mut trace.listener_findings, block.denial.finding.clone());
+            add_once(&mut trace.listener_findings, &block.denial.problem);
         } else {
             add_to_findings(&mut trace.findings, subject, block);
         }

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use comfy_table::Cell;
 use gateway_findings::columns::{FindingTraits, RuleSource};
 use gateway_findings::installation_check::MigrationDifference;
+use gateway_findings::problem::EvidenceKind;
 use gateway_findings::report::{Finding, ReportedObject, Severity};
 use gateway_findings::words::list;
 use gateway_preview::report::{FindingState, Migration, Preview, PreviewFinding};
-use gateway_preview::same_mistake::ALSO;
 
 use super::coverage::routes_checked;
 use super::page::{Page, in_clusters, mark_and_word};
@@ -48,8 +48,8 @@ pub fn findings(preview: &Preview, compared: bool, style: &Style, wide: bool) ->
 /// The cause of `finding`, followed by the other fields and causes that it stands for.
 pub(crate) fn full_cause(finding: &Finding) -> String {
     let mut cause = finding.cause.clone();
-    for fact in finding.evidence.iter().filter(|fact| fact.label == ALSO) {
-        cause.push_str(&format!("; {ALSO}: {}", fact.text));
+    for fact in EvidenceKind::Also.lines(finding) {
+        cause.push_str(&format!("; {}: {}", fact.label, fact.text));
     }
     cause
 }

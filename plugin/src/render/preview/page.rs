@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use gateway_findings::problem::EvidenceKind;
 use gateway_findings::report::{Finding, Severity};
 use gateway_findings::words::list;
-use gateway_preview::report::{FieldChange, FindingState, IN_CLUSTER, PreviewFinding};
-use gateway_preview::same_mistake::ALSO;
+use gateway_preview::report::{FieldChange, FindingState, PreviewFinding};
 
 use crate::render::style::{Mark, Style, Tone};
 use crate::render::text::wrap;
@@ -104,8 +104,8 @@ impl<'s> Page<'s> {
 
     /// Adds the other fields and causes that `finding` stands for, a line each.
     pub(super) fn joined_findings(&mut self, indent: usize, finding: &Finding) {
-        for fact in finding.evidence.iter().filter(|fact| fact.label == ALSO) {
-            self.line(indent, &format!("{ALSO}: {}", fact.text));
+        for fact in EvidenceKind::Also.lines(finding) {
+            self.line(indent, &format!("{}: {}", fact.label, fact.text));
         }
     }
 }
@@ -123,8 +123,9 @@ pub(super) const fn mark_and_word(state: FindingState, severity: Severity, compa
 
 /// The clusters that have any of `findings`, as an addition to a sentence; empty if the files have only one.
 pub(super) fn in_clusters(findings: &[&PreviewFinding]) -> String {
-    let facts = findings.iter().flat_map(|found| &found.finding.evidence);
-    let cluster_facts = facts.filter(|fact| fact.label == IN_CLUSTER);
+    let cluster_facts = findings
+        .iter()
+        .flat_map(|found| EvidenceKind::InCluster.lines(&found.finding));
     let names: BTreeSet<&String> = cluster_facts.map(|fact| &fact.text).collect();
     if names.is_empty() {
         String::new()

@@ -6,14 +6,12 @@ use gateway_api::diagnostic::{Diagnostic, Remedy};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::kubernetes::metadata::Timestamp;
 
+use super::evidence_kind::EvidenceKind;
 use super::lookup::ProblemLookup;
 use crate::catalogue::FindingType;
 use crate::columns::FindingTraits;
 use crate::fix::Fix;
 use crate::report::{Fact, Finding, REFERS_TO, ReportedObject, Severity};
-
-/// The label of the evidence that marks a finding that rests on a partial result or an assumption.
-const UNCERTAIN: &str = "uncertain";
 
 /// One occurrence of an entry of the catalogue. Its `cause` is only compared as a whole, to find repetitions.
 #[derive(Clone, Debug, PartialEq)]
@@ -40,6 +38,8 @@ pub struct Problem {
     pub lookups: Vec<ProblemLookup>,
     /// Whether it only lacks a ReferenceGrant, although its code also has other faults.
     pub lacks_grant: bool,
+    /// Whether it is an error that is normal, because an object was just created.
+    pub is_starting: bool,
     /// Why it may be untrue, worded to follow "because".
     pub doubt: Option<String>,
     /// What is wrong, in one sentence.
@@ -100,6 +100,7 @@ impl FindingType {
             caused_by: None,
             lookups: Vec::new(),
             lacks_grant: false,
+            is_starting: false,
             doubt: None,
             cause: cause.into(),
             since: None,
@@ -169,6 +170,11 @@ impl Problem {
         FindingTraits::of(self.code)
     }
 
+    /// Whether it would be printed with the same code and sentence as `other`.
+    pub fn repeats(&self, other: &Self) -> bool {
+        self.code == other.code && self.cause == other.cause
+    }
+
     /// Whether its severity is `error`.
     pub fn is_error(&self) -> bool {
         self.severity == Severity::Error
@@ -205,6 +211,7 @@ impl From<Problem> for Finding {
             caused_by: _,
             lookups: _,
             lacks_grant: _,
+            is_starting: _,
             doubt,
             cause,
             since,
@@ -233,12 +240,8 @@ impl From<Problem> for Finding {
 /// Makes `finding` say that it may be untrue because of `why`.
 pub fn state_doubt(finding: &mut Finding, why: &str) {
     finding.cause = format!("{} (uncertain, because {why})", finding.cause);
-    finding
-        .evidence
-        .push(Fact::new(UNCERTAIN, "it rests on a partial result or an assumption"));
-}
-
-/// Whether `finding` has passed through [`state_doubt`].
-pub fn states_doubt(finding: &Finding) -> bool {
-    finding.evidence.iter().any(|fact| fact.label == UNCERTAIN)
+    finding.evidence.push(Fact::new(
+        EvidenceKind::Uncertain.label(),
+        "it rests on a partial result or an assumption",
+    ));
 }

@@ -527,9 +527,7 @@ fn reconcile_traffic(layer: LayerResult, undelivered: Option<&str>) -> LayerResu
 /// come first.
 fn merge_problems(mut problems: Vec<Problem>, additions: Vec<Problem>) -> Vec<Problem> {
     for addition in additions {
-        let is_duplicate = problems
-            .iter()
-            .any(|known| known.code == addition.code && known.cause == addition.cause);
+        let is_duplicate = problems.iter().any(|known| addition.repeats(known));
         if !is_duplicate {
             problems.push(addition);
         }

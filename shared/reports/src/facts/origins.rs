@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::live::KindAndKey;
 use gateway_findings::catalogue::FindingType;
-use gateway_findings::problem::{state_doubt, states_doubt};
+use gateway_findings::problem::{EvidenceKind, state_doubt};
 use gateway_findings::report::{Finding, ReportedObject, Severity};
 use gateway_resources::decode::ManifestFinding as Remark;
 
@@ -69,7 +69,7 @@ pub struct Doubt {
 
 /// Makes `finding` at most a warning that names the reason `why`, unless it has one.
 pub fn weaken(finding: &mut Finding, why: &str) {
-    if states_doubt(finding) || finding.severity == Severity::Info {
+    if EvidenceKind::Uncertain.is_in(finding) || finding.severity == Severity::Info {
         return;
     }
     finding.severity = Severity::Warning;

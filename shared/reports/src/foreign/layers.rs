@@ -263,12 +263,10 @@ fn worse_of((mut first, mut second): (LayerResult, LayerResult)) -> LayerResult 
 /// `layer` with the problems of the same layer at another controller. Only an error there changes its verdict.
 fn with_their_problems((mut layer, theirs): (LayerResult, LayerResult)) -> LayerResult {
     for problem in theirs.problems {
-        let is_known = layer.problems.iter().any(|known| {
-            known.code == problem.code
-                && known.path == problem.path
-                && known.cause == problem.cause
-                && known.severity <= problem.severity
-        });
+        let is_known = layer
+            .problems
+            .iter()
+            .any(|known| problem.repeats(known) && known.path == problem.path && known.severity <= problem.severity);
         if !is_known {
             layer.problems.push(problem);
         }

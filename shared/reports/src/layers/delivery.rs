@@ -122,7 +122,7 @@ impl<'p> DeliveryState<'p> {
             connected,
         } = self;
         problems.extend(nacks.iter().map(|nack| nack.problem.clone()));
-        problems.sort_by_key(|problem| (problem.severity, starting::is_marked(&problem.evidence)));
+        problems.sort_by_key(|problem| (problem.severity, problem.is_starting));
 
         let layer = match (problems.first(), waiting.first()) {
             (Some(worst), _) if worst.severity == Severity::Error => {

@@ -128,7 +128,7 @@ fn route_problems(context: &ExplainContext<'_>, route: &RouteFragment, parents: 
     for problem in &mut problems {
         starting::mark_if_backend_is_new(context, problem);
     }
-    problems.sort_by_key(|problem| (problem.severity, starting::is_marked(&problem.evidence)));
+    problems.sort_by_key(|problem| (problem.severity, problem.is_starting));
     problems
 }
 

@@ -5,10 +5,11 @@
 mod tests;
 
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
-use gateway_evidence::history::EventDetail;
+use gateway_evidence::history::EventKind;
 use gateway_evidence::live::InfraFacts;
-use gateway_findings::catalogue::{self, FindingType};
-use gateway_findings::problem::{Problem, Referent};
+use gateway_findings::catalogue;
+use gateway_findings::columns::ProblemPersistence;
+use gateway_findings::problem::{EvidenceKind, Problem, Referent};
 use gateway_findings::report::{Fact, Finding, Layer, Severity, Verdict};
 use gateway_resources::ServiceOwner;
 
@@ -16,17 +17,6 @@ use crate::facts::ExplainContext;
 
 /// For how long after its creation an object may be starting.
 const STARTING_SECONDS: u64 = 60;
-
-/// The label of the evidence that marks such an error. It is part of the JSON output.
-const STARTING: &str = "starting";
-
-/// The errors that a new fleet passes through.
-const OF_NEW_FLEET: [FindingType; 4] = [
-    catalogue::NO_PROXY,
-    catalogue::NOT_ENOUGH_PROXIES,
-    catalogue::LISTENER_WARMING,
-    catalogue::CLUSTER_WARMING,
-];
 
 /// Whether what was `created` may still be starting `now`. Both are in seconds since 1970, from different clocks.
 pub const fn is_new(created: i64, now: i64) -> bool {
@@ -41,19 +31,15 @@ pub fn explains_layer(layer: &Layer) -> bool {
 /// Whether `findings` have errors, and only because something is starting.
 pub fn explains_errors(findings: &[Finding]) -> bool {
     let errors = || findings.iter().filter(|finding| finding.severity == Severity::Error);
-    errors().next().is_some() && errors().all(|finding| is_marked(&finding.evidence))
-}
-
-pub(crate) fn is_marked(evidence: &[Fact]) -> bool {
-    evidence.iter().any(|fact| fact.label == STARTING)
+    errors().next().is_some() && errors().all(|finding| EvidenceKind::Starting.is_in(finding))
 }
 
 /// Makes `evidence` say that the error is due to `new_object` or, without one, that it is a mistake.
 pub fn set_mark(evidence: &mut Vec<Fact>, new_object: Option<&str>) {
-    evidence.retain(|fact| fact.label != STARTING);
+    evidence.retain(|fact| !EvidenceKind::Starting.is_kind_of(fact));
     if let Some(object) = new_object {
         let text = format!("{object} was created less than {STARTING_SECONDS} s ago");
-        evidence.push(Fact::new(STARTING, text));
+        evidence.push(Fact::new(EvidenceKind::Starting.label(), text));
     }
 }
 
@@ -73,13 +59,16 @@ pub(crate) fn mark_if_backend_is_new(context: &ExplainContext<'_>, problem: &mut
             problem.cause = format!("{kind} {key} has no endpoints for this port yet");
         }
         set_mark(&mut problem.evidence, Some(&format!("{kind} {key}")));
+        problem.is_starting = true;
     }
 }
 
 /// Marks `problem` if it is normal for the fleet `ir_key`, because that is new and nothing has failed.
 pub(crate) fn mark_if_fleet_is_new(context: &ExplainContext<'_>, ir_key: &str, problem: &mut Problem) {
-    if OF_NEW_FLEET.contains(&problem.code) && problem.is_error() && is_fleet_starting(context, ir_key) {
+    let is_of_startup = problem.columns().persistence == ProblemPersistence::Startup;
+    if is_of_startup && problem.is_error() && is_fleet_starting(context, ir_key) {
         set_mark(&mut problem.evidence, Some("the Gateway"));
+        problem.is_starting = true;
     }
 }
 
@@ -134,7 +123,7 @@ fn was_just_added(context: &ExplainContext<'_>, gateway: &ObjectKey) -> bool {
     let earliest = history.now.saturating_sub(STARTING_SECONDS * 1000);
     let mut recent = history.events.iter().rev().take_while(|event| event.at > earliest);
     recent.any(|event| {
-        matches!(event.detail, EventDetail::Created { .. })
+        matches!(event.detail.kind(), EventKind::Created { .. })
             && event.object.kind == "Gateway"
             && event.object.object_key() == *gateway
     })

@@ -1,0 +1,52 @@
+//! The lines of evidence that code reads again. A `Finding` in JSON has no other place for them.
+
+use crate::report::{Fact, Finding, REFERS_TO};
+
+/// What such a line says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EvidenceKind {
+    /// The error is normal, because this object was just created.
+    Starting,
+    /// The finding rests on a partial result or an assumption.
+    Uncertain,
+    /// The object that the finding's field refers to.
+    RefersTo,
+    /// The annotation that makes cert-manager issue a missing Secret.
+    IssuerAnnotation,
+    /// When a certificate becomes valid.
+    ValidFrom,
+    /// The field or the cause of a finding that was joined with this one.
+    Also,
+    /// A cluster that has the finding.
+    InCluster,
+}
+
+impl EvidenceKind {
+    /// Its form in JSON. Other releases and support bundles have it too, so it never changes.
+    pub const fn label(self) -> &'static str {
+        match self {
+            Self::Starting => "starting",
+            Self::Uncertain => "uncertain",
+            Self::RefersTo => REFERS_TO,
+            Self::IssuerAnnotation => "annotation",
+            Self::ValidFrom => "valid from",
+            Self::Also => "also",
+            Self::InCluster => "cluster",
+        }
+    }
+
+    /// Whether `fact` is of this kind.
+    pub fn is_kind_of(self, fact: &Fact) -> bool {
+        fact.label == self.label()
+    }
+
+    /// The lines of this kind in `finding`.
+    pub fn lines(self, finding: &Finding) -> impl Iterator<Item = &Fact> {
+        finding.evidence.iter().filter(move |fact| self.is_kind_of(fact))
+    }
+
+    /// Whether `finding` has a line of this kind.
+    pub fn is_in(self, finding: &Finding) -> bool {
+        self.lines(finding).next().is_some()
+    }
+}
