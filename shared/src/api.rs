@@ -6,6 +6,13 @@ pub use ::gateway_api::*;
 #[doc(hidden)]
 pub use crate::api as aliases;
 
+pub mod config {
+    pub use gateway_api::config::*;
+
+    #[expect(hidden_glob_reexports, dead_code, reason = "not released")]
+    enum AgentMode {}
+}
+
 pub mod extension_server {
     pub use gateway_api::extension_server::*;
 

@@ -75,7 +75,7 @@ pub mod extension_kind {
 
 /// All inputs to an answer.
 pub mod facts {
-    pub use gateway_evidence::{history, processes, service};
+    pub use gateway_evidence::{processes, service};
     pub use gateway_reports::facts::{ExplainContext, NO_AGENT, localities, visibility};
 
     #[deprecated]
@@ -124,6 +124,13 @@ pub mod facts {
         pub type Requests = ClusterRequestCount;
     }
 
+    pub mod history {
+        pub use gateway_evidence::history::*;
+
+        #[expect(hidden_glob_reexports, dead_code, reason = "not released")]
+        enum EventKind {}
+    }
+
     #[deprecated]
     #[doc(hidden)]
     pub mod nameable {
@@ -147,6 +154,9 @@ pub mod facts {
 
     pub mod requests {
         pub use gateway_evidence::requests::*;
+
+        #[expect(hidden_glob_reexports, dead_code, reason = "not released")]
+        enum ListenerScope {}
 
         #[deprecated]
         #[doc(hidden)]

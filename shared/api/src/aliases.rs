@@ -1,5 +1,8 @@
 //! The earlier names of renamed methods. The workspace uses none of them. `gateway-shared` has those of other items.
 
+use crate::config::{AgentMode, Config};
+use crate::envoy_proxy::EnvoyProxy;
+use crate::envoy_proxy::profile::{ProfileChoice, ProxyProfile};
 use crate::{backend_traffic_policy, diagnostic, extension_server, kubernetes, raw_object, unknown_fields};
 
 #[doc(hidden)]
@@ -72,5 +75,26 @@ impl unknown_fields::UnknownFields {
     #[deprecated]
     pub fn closing(&self) -> impl Iterator<Item = &str> {
         self.failing_closed()
+    }
+}
+
+#[doc(hidden)]
+impl Config {
+    #[deprecated]
+    pub const fn is_standalone(&self) -> bool {
+        matches!(self.mode(), AgentMode::Standalone)
+    }
+}
+
+#[doc(hidden)]
+impl ProxyProfile {
+    #[deprecated]
+    pub fn of(config: &Config, envoy_proxy: Option<&EnvoyProxy>) -> Self {
+        config.profile(None, envoy_proxy).clusters()
+    }
+
+    #[deprecated]
+    pub fn annotated(envoy_proxy: &EnvoyProxy) -> Option<Self> {
+        ProfileChoice::annotated(envoy_proxy).map(ProfileChoice::clusters)
     }
 }

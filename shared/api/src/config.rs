@@ -8,9 +8,9 @@ use crate::backend::cluster_settings::ClusterSettings;
 use crate::duration::Duration;
 use crate::envoy_gateway::behavior::Behavior;
 use crate::envoy_gateway::extension::GroupVersionKind;
-use crate::envoy_gateway::{EnvoyGateway, RuntimeFlag};
+use crate::envoy_gateway::{EnvoyGateway, RuntimeFlag, RuntimeFlags};
 use crate::envoy_proxy::envoy_version::EnvoyVersion;
-use crate::envoy_proxy::profile::ProxyProfile;
+use crate::envoy_proxy::profile::{ProfileChoice, ProxyProfile};
 use crate::envoy_proxy::{EnvoyProxy, EnvoyProxySpec};
 use crate::extension_server::ExtensionServer;
 
@@ -67,7 +67,7 @@ pub struct Config {
     pub host_envoy: Option<EnvoyVersion>,
     /// Where the xDS server of a standalone agent listens; `None` for the socket in its state directory.
     pub host_xds: Option<SocketAddr>,
-    /// Objects come from a cluster's tenants and proxies run in pods, where loopback has Envoy's admin interface.
+    /// The mode is [`AgentMode::Cluster`]. Read it with [`Self::mode`].
     pub protects_loopback: bool,
     /// The input is a user's manifests, which don't include the control plane's own objects. If the proxies' certificate
     /// isn't among them, it is unknown rather than missing.
@@ -91,7 +91,7 @@ pub struct Config {
     pub oidc_token_cookie_chunking: Option<bool>,
     /// The defaults for every EnvoyProxy.
     pub default_envoy_proxy: Option<Arc<EnvoyProxySpec>>,
-    /// The profile of fleets whose EnvoyProxy doesn't choose one.
+    /// The default profile, with `Compatible` for `LeanStatistics`. Read it with [`Self::profile`].
     pub proxy_profile: ProxyProfile,
     /// Proxies get the metadata of xDS resources even if nothing reads it (runtime flag `AlwaysSendMetadata`).
     pub always_send_metadata: bool,
@@ -118,11 +118,19 @@ pub struct RateLimitService {
     pub fail_closed: bool,
 }
 
-impl ProxyProfile {
-    /// The profile of a fleet with this effective EnvoyProxy. Callers report [`Self::annotation_fault`] first: an
-    /// EnvoyProxy that has one can't be used.
-    pub fn of(config: &Config, envoy_proxy: Option<&EnvoyProxy>) -> Self {
-        envoy_proxy.and_then(Self::annotated).unwrap_or(config.proxy_profile)
+/// Whether the control plane runs in a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AgentMode {
+    /// It reads the objects of a cluster's tenants. The agent refuses to combine those with proxies on its own host.
+    Cluster,
+    /// It reads its operator's files.
+    Standalone,
+}
+
+impl AgentMode {
+    /// Whether objects may not name loopback addresses. In a pod, those lead to Envoy's admin interface.
+    pub const fn refuses_loopback(self) -> bool {
+        matches!(self, Self::Cluster)
     }
 }
 
@@ -181,10 +189,25 @@ impl Config {
         }
     }
 
-    /// Whether the control plane runs without a cluster, and reads its objects from files.
-    pub const fn is_standalone(&self) -> bool {
-        // The agent refuses to combine the objects of a cluster with proxies on its own host.
-        !self.protects_loopback
+    /// Whether the control plane runs in a cluster.
+    pub const fn mode(&self) -> AgentMode {
+        if self.protects_loopback {
+            AgentMode::Cluster
+        } else {
+            AgentMode::Standalone
+        }
+    }
+
+    /// The profile of a fleet with this effective EnvoyProxy, in an installation with these runtime `flags`. Callers report
+    /// [`ProxyProfile::annotation_fault`] first: an EnvoyProxy that has one can't be used.
+    pub fn profile(&self, flags: Option<&RuntimeFlags>, envoy_proxy: Option<&EnvoyProxy>) -> ProfileChoice {
+        if let Some(annotated) = envoy_proxy.and_then(ProfileChoice::annotated) {
+            return annotated;
+        }
+        match flags {
+            Some(flags) => flags.profile(self.proxy_profile),
+            None => self.proxy_profile.into(),
+        }
     }
 
     /// `file` as JSON, with the extra keys that give a reader this namespace and DNS domain.

@@ -85,17 +85,46 @@ pub struct ListenerId<'n> {
     pub counts_connections: bool,
     /// The port that Envoy listens on.
     pub port: u16,
-    /// The filter chain; empty for connections that got none.
+    /// The filter chain, or a mark. Read it with [`Self::scope`].
     pub chain: &'n str,
+}
+
+/// What a [`ListenerId`] counts at its port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ListenerScope<'n> {
+    /// The traffic of this filter chain.
+    Chain(&'n str),
+    /// The traffic that got no filter chain.
+    NoChain,
+    /// The requests of all filter chains that reached a rule and didn't succeed.
+    Routed,
 }
 
 impl<'n> ListenerId<'n> {
     /// What every name begins with, and no name of a rule.
     pub const PREFIX: &'static str = ":";
 
-    /// The `chain` under which the history has a port's requests that reached a rule and didn't succeed.
+    /// The `chain` that marks [`ListenerScope::Routed`].
     #[doc(hidden)]
     pub const ROUTED: &'static str = "(routed)";
+
+    /// The ID of [`ListenerScope::Routed`] at the same port.
+    #[must_use]
+    pub const fn routed(self) -> Self {
+        Self {
+            chain: Self::ROUTED,
+            ..self
+        }
+    }
+
+    /// What it counts.
+    pub fn scope(&self) -> ListenerScope<'n> {
+        match self.chain {
+            "" => ListenerScope::NoChain,
+            Self::ROUTED => ListenerScope::Routed,
+            chain => ListenerScope::Chain(chain),
+        }
+    }
 
     /// Its name in a [`RuleId`].
     pub fn name(&self) -> String {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use gateway_api::config::Config;
+use gateway_api::config::{AgentMode, Config};
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::kubernetes::quantity::Quantity;
 use gateway_ir::infra::Infra;
@@ -59,7 +59,7 @@ impl fmt::Display for UnknownMemory {
 /// # Errors
 /// When the fleet can't be rendered, it has no Envoy container, or a quantity can't be read.
 pub fn envoy_memory(infra: &Infra, config: &Config) -> Result<ContainerMemory, UnknownMemory> {
-    if !config.protects_loopback || config.infra_remotely_managed {
+    if config.mode() == AgentMode::Standalone || config.infra_remotely_managed {
         return Ok(ContainerMemory::default());
     }
     let objects = render(infra, &settings_for_check(config)).map_err(UnknownMemory::NotRendered)?;

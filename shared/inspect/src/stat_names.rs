@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use gateway_api::kubernetes::metadata::Object as _;
-use gateway_evidence::requests::{ListenerId, RecentRequests, RuleId};
+use gateway_evidence::requests::{ListenerId, ListenerScope, RecentRequests, RuleId};
 use gateway_evidence::traffic_counts::Counts;
 use gateway_findings::report::ReportedObject;
 use gateway_ir::listener::http::HttpListener;
@@ -295,11 +295,8 @@ pub fn backends(table: &XdsResources, clusters: &[Arc<str>]) -> BTreeMap<(Arc<st
 pub fn failures_without_5xx(context: &ExplainContext<'_>, requests: &RecentRequests) -> Vec<Series> {
     let mut series = Vec::new();
     for (id, recent) in requests {
-        if let Some(ListenerId {
-            port,
-            chain: ListenerId::ROUTED,
-            ..
-        }) = ListenerId::parse(&id.rule)
+        if let Some(listener) = ListenerId::parse(&id.rule)
+            && listener.scope() == ListenerScope::Routed
             && recent.failed_below_400 > 0
         {
             let counts = Counts {
@@ -307,7 +304,7 @@ pub fn failures_without_5xx(context: &ExplainContext<'_>, requests: &RecentReque
                 ..Counts::default()
             };
             for scheme in ["http", "https"] {
-                let places = gateway_ports(context, &id.ir_key, &format!("{scheme}-{port}"));
+                let places = gateway_ports(context, &id.ir_key, &format!("{scheme}-{}", listener.port));
                 series.extend(places.into_iter().map(|place| Series::new(place, None, counts.clone())));
             }
         }

@@ -1,5 +1,8 @@
 //! The earlier names of renamed methods. The workspace uses none of them. `gateway-shared` has those of other items.
 
+use gateway_api::envoy_proxy::profile::{ProfileChoice, ProxyProfile};
+use gateway_resources::decode::ManifestFinding;
+
 use crate::{InstallStep, chart, configuration, values};
 
 #[doc(hidden)]
@@ -10,8 +13,13 @@ impl configuration::ConfigFile {
     }
 
     #[deprecated]
-    pub fn with_all(self, values: &values::Values) -> Result<Self, Vec<gateway_resources::decode::ManifestFinding>> {
+    pub fn with_all(self, values: &values::Values) -> Result<Self, Vec<ManifestFinding>> {
         self.with_values(values)
+    }
+
+    #[deprecated]
+    pub fn or_proxy_profile(self, profile: Option<ProxyProfile>) -> Result<Self, Vec<ManifestFinding>> {
+        self.or_profile(profile.map(ProfileChoice::from))
     }
 }
 

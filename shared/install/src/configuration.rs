@@ -6,7 +6,7 @@ use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_gateway::behavior::Behavior;
 use gateway_api::envoy_gateway::provider::KubernetesDeployModeType;
 use gateway_api::envoy_gateway::{EnvoyGateway, RuntimeFlag};
-use gateway_api::envoy_proxy::profile::{ProfileChoice, ProxyProfile};
+use gateway_api::envoy_proxy::profile::ProfileChoice;
 use gateway_resources::decode::{self, DecodedConfig, ManifestFinding};
 use serde_json::json;
 use serde_yaml::{Mapping, Value};
@@ -116,15 +116,9 @@ impl ConfigFile {
     ///
     /// # Errors
     /// The findings of the result, if it is invalid.
-    pub fn or_proxy_profile(self, profile: Option<ProxyProfile>) -> Result<Self, Vec<ManifestFinding>> {
-        self.or_profile(profile.map(ProfileChoice::from))
-    }
-
-    /// Like [`Self::or_proxy_profile`], for every profile.
-    #[doc(hidden)]
     pub fn or_profile(self, profile: Option<ProfileChoice>) -> Result<Self, Vec<ManifestFinding>> {
         match profile {
-            Some(profile) if self.file.proxy_profile.is_none() => {
+            Some(profile) if self.file.profile().is_none() => {
                 self.edited(|document| chart::put(document, "proxyProfile", json!(profile)))
             }
             _ => Ok(self),

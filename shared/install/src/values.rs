@@ -124,7 +124,6 @@ impl From<NamespaceMode> for KubernetesDeployModeType {
 
 impl Values {
     /// The profile of the proxies, as it was written.
-    #[doc(hidden)]
     pub fn profile(&self) -> Option<ProfileChoice> {
         match self.proxy_profile {
             Some(profile) => Some(profile.into()),
@@ -133,7 +132,6 @@ impl Values {
     }
 
     /// These values with another profile of the proxies.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_profile(mut self, profile: Option<ProfileChoice>) -> Self {
         if profile == Some(ProfileChoice::LeanStatistics) {

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use gateway_api::envoy_gateway::extension::GroupVersionKind;
 use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::label_selector::{LabelSelectorOperator, LabelSelectorRequirement};
+use gateway_api::kubernetes::labels::Labels;
 use gateway_api::kubernetes::metadata::ObjectMeta;
 use gateway_findings::extension_kind::{EXTENSION, name_matches, resolve_extension_name};
 use gateway_findings::query::ExplainKind;
@@ -78,7 +80,7 @@ impl Filter {
     }
 }
 
-/// One term of a label selector.
+/// One term of a label selector, in the form that is released. Read it with [`Self::requirement`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LabelTerm {
     /// `key=value`, or `key in (a,b)` with the values joined by commas, which no label value contains.
@@ -92,16 +94,25 @@ pub enum LabelTerm {
 }
 
 impl LabelTerm {
-    /// Whether the labels match the term.
-    #[doc(hidden)]
-    pub fn matches(&self, labels: &gateway_api::kubernetes::labels::Labels) -> bool {
-        let has_any = |key: &str, values: &str| values.split(',').any(|value| labels.get(key) == Some(value));
-        match self {
-            Self::Equals(key, values) => has_any(key, values),
-            Self::Differs(key, values) => !has_any(key, values),
-            Self::Exists(key) => labels.get(key).is_some(),
-            Self::Absent(key) => labels.get(key).is_none(),
+    /// What the term requires.
+    pub fn requirement(&self) -> LabelSelectorRequirement {
+        let split = |values: &str| values.split(',').map(str::to_owned).collect();
+        let (key, operator, values) = match self {
+            Self::Equals(key, values) => (key, LabelSelectorOperator::In, split(values)),
+            Self::Differs(key, values) => (key, LabelSelectorOperator::NotIn, split(values)),
+            Self::Exists(key) => (key, LabelSelectorOperator::Exists, Vec::new()),
+            Self::Absent(key) => (key, LabelSelectorOperator::DoesNotExist, Vec::new()),
+        };
+        LabelSelectorRequirement {
+            key: key.clone(),
+            operator,
+            values,
         }
+    }
+
+    /// Whether the labels match the term.
+    pub fn matches(&self, labels: &Labels) -> bool {
+        self.requirement().matches(labels)
     }
 
     /// The terms of a selector as kubectl takes it: `a=b,c!=d,e,!f,g in (h,i),j notin (k)`.

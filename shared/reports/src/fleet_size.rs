@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use gateway_api::envoy_proxy::profile::ProxyProfile;
+use gateway_api::envoy_proxy::profile::{ProfileChoice, ProxyProfile};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_infra::memory::{ContainerMemory, envoy_memory};
 use gateway_ir::destination::RouteDestination;
@@ -54,7 +54,7 @@ pub(crate) fn fleet_size(output: &PipelineOutput, ir_key: &str, gateways: &[Obje
     Some(FleetSize {
         gateways: gateways.iter().map(ToString::to_string).collect(),
         lean: proxy.profile == ProxyProfile::Lean,
-        profile_annotated: envoy_proxy.and_then(ProxyProfile::annotated).is_some(),
+        profile_annotated: envoy_proxy.and_then(ProfileChoice::annotated).is_some(),
         routes: number(destinations.len()),
         clusters: number(table.of(ResourceType::Cluster).len()),
         duplicate_clusters: if merges_gateways {

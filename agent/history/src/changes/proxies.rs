@@ -128,7 +128,7 @@ impl ProxyRecord {
 
 #[cfg(test)]
 mod tests {
-    use gateway_evidence::history::TrafficHistory;
+    use gateway_evidence::history::{EventKind, TrafficHistory};
 
     use super::*;
 
@@ -169,8 +169,14 @@ mod tests {
         let rollout = record(&[(0, "ab"), (5, "abc"), (6, "bc"), (9, "bcd"), (10, "cd")]);
         let events = rollout.events(&"shop/edge".into(), 0);
         assert_eq!(events.len(), 1);
-        assert_eq!(events[0].detail.proxy_counts(), Some((2, 2, 2)));
-        assert!(!events[0].detail.is_restart());
+        assert_eq!(
+            events[0].detail.kind(),
+            EventKind::Scaling {
+                added: 2,
+                removed: 2,
+                ready: 2
+            }
+        );
     }
 
     #[test]

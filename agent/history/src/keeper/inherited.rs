@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gateway_evidence::history::{EventDetail, HistoryEvent, REMOVED_RULES, RuleHistory};
+use gateway_evidence::history::{EventKind, HistoryEvent, REMOVED_RULES, RuleHistory};
 use gateway_evidence::requests::{RequestScope, RuleId};
 use gateway_pipeline::PipelineOutput;
 use gateway_reports::rule_identity::{RuleIdentity, follow, identities};
@@ -162,7 +162,7 @@ pub(super) fn deleted_route(event: &HistoryEvent) -> Option<RouteId> {
     let kind = RouteKind::ALL
         .into_iter()
         .find(|kind| kind.kind() == event.object.kind)?;
-    (event.detail == EventDetail::Deleted).then(|| RouteId {
+    (event.detail.kind() == EventKind::Deleted).then(|| RouteId {
         kind,
         key: event.object.object_key(),
     })

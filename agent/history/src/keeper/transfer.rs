@@ -84,3 +84,51 @@ impl PartReader {
         self.unfinished.is_some()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use gateway_evidence::history::{EventDetail, EventKind};
+
+    use super::*;
+
+    /// Lines as the agent of commit 2005699e writes them.
+    const STORED: &str = r#"{"Begin":1}
+{"Change":{"at":1,"object":{"kind":"Gateway","namespace":"shop","name":"edge"},"detail":{"ProxyRestarted":{"proxy":"","reason":"listener web"}},"fleets":["shop/edge"],"routes":["httproute/shop/cart/"]}}
+{"Change":{"at":2,"object":{"kind":"Gateway","namespace":"shop","name":"edge"},"detail":{"ProxyRestarted":{"proxy":"*","reason":"1 2 3"}},"fleets":["shop/edge"],"routes":null}}
+{"Change":{"at":3,"object":{"kind":"Gateway","namespace":"shop","name":"edge"},"detail":{"ProxyRestarted":{"proxy":"envoy-a","reason":"signal 9"}},"fleets":["shop/edge"],"routes":null}}
+{"End":{"format":1,"replica":"","departures":{},"silence":null,"started":0,"now":4,"rules":[],"changes":[],"restarts":[],"run":null,"ended":4,"refusals":{},"proxies":{},"inherited":[]}}"#;
+
+    #[test]
+    fn history_of_an_earlier_agent_keeps_its_drain_scaling_and_restart() {
+        let mut reader = PartReader::default();
+        let part = STORED.lines().find_map(|line| reader.read(line).unwrap()).unwrap();
+        let kinds: Vec<_> = part.changes.iter().map(|event| event.detail.kind()).collect();
+        let expected = [
+            EventKind::Drain {
+                listeners: "listener web",
+            },
+            EventKind::Scaling {
+                added: 1,
+                removed: 2,
+                ready: 3,
+            },
+            EventKind::Restart {
+                proxy: "envoy-a",
+                reason: "signal 9",
+            },
+        ];
+        assert_eq!(kinds, expected);
+    }
+
+    #[test]
+    fn drain_scaling_and_restart_are_written_as_an_earlier_agent_reads_them() {
+        for detail in [
+            EventDetail::drain("listener web".to_owned()),
+            EventDetail::proxies(1, 2, 3),
+            EventDetail::restart("envoy-a".to_owned(), "signal 9".to_owned()),
+        ] {
+            let written = serde_json::to_string(&detail).unwrap();
+            assert!(STORED.contains(&format!(r#""detail":{written},"#)), "{written}");
+        }
+    }
+}

@@ -46,10 +46,7 @@ impl<'l> Batch<'l> {
         if has_rule {
             self.of_rules.push(event);
             if cause.is_some() && line.port != 0 {
-                let routed = ListenerId {
-                    chain: ListenerId::ROUTED,
-                    ..listener
-                };
+                let routed = listener.routed();
                 let outcome = FinishedRequest {
                     line: RequestLogLine {
                         status: line.status,

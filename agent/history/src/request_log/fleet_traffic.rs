@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use gateway_evidence::history::RuleHistory;
-use gateway_evidence::requests::{ListenerId, RecentRequests, RuleId, RuleRequests};
+use gateway_evidence::requests::{ListenerId, ListenerScope, RecentRequests, RuleId, RuleRequests};
 use gateway_translate::routes::rules::rule_of;
 use gateway_xds::request_log::{ConnectionLine, RequestLogLine};
 use gateway_xds::table::ResourceType;
@@ -215,7 +215,7 @@ impl FleetTraffic {
 
         if let Some(known) = self.listeners.get_mut(name.as_str()) {
             known.sync(&self.ir_key, current);
-            if listener.chain == ListenerId::ROUTED {
+            if listener.scope() == ListenerScope::Routed {
                 known.traffic.add_failures_without_5xx(events);
             } else {
                 known.traffic.add_recent(events);

@@ -127,10 +127,7 @@ impl RequestLog {
         let event = HistoryEvent {
             at: milliseconds(at),
             object: reported_object(ObjectKind::Gateway, &member.gateway.key()),
-            detail: EventDetail::ProxyRestarted {
-                proxy: proxy.to_owned(),
-                reason: reason.to_owned(),
-            },
+            detail: EventDetail::restart(proxy.to_owned(), reason.to_owned()),
             fleets: vec![Arc::clone(ir_key)],
             routes: None,
         };
@@ -498,7 +495,7 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
                 "{} {} {:?} for {routes}",
                 (event.at - START) / 1000,
                 event.object,
-                event.detail
+                event.detail.kind()
             )
         };
         history.events.iter().map(describe).collect()
@@ -692,7 +689,7 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
                 "2 Service shop/v1 Endpoints { added: 2, removed: 2 } for 1",
                 "3 BackendTrafficPolicy shop/limits Deleted for 1",
                 r#"4 Gateway shop/edge Changed { fields: ["spec.listeners[0].port"], manager: None } for all"#,
-                r#"4 Gateway shop/edge ProxyRestarted { proxy: "", reason: "listener web" } for 1"#,
+                r#"4 Gateway shop/edge Drain { listeners: "listener web" } for 1"#,
             ]
         );
     }

@@ -108,7 +108,6 @@ impl EnvoyGateway {
     }
 
     /// The profile as it was written.
-    #[doc(hidden)]
     pub fn profile(&self) -> Option<ProfileChoice> {
         let clusters = self.proxy_profile?;
         Some(match &self.runtime_flags {
@@ -118,7 +117,6 @@ impl EnvoyGateway {
     }
 
     /// Sets the profile. `LeanStatistics` is kept as `Compatible` and an internal runtime flag.
-    #[doc(hidden)]
     pub fn set_profile(&mut self, profile: ProfileChoice) {
         self.proxy_profile = Some(profile.clusters());
         if let Some(flags) = &mut self.runtime_flags {

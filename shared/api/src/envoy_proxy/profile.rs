@@ -18,7 +18,6 @@ string_enum! {
 string_enum! {
     /// A profile as users write it. It is a type of its own, since a new variant would break programs that match on
     /// [`ProxyProfile`].
-    #[doc(hidden)]
     #[non_exhaustive]
     pub closed enum ProfileChoice {
         Compatible = "Compatible",
@@ -72,12 +71,6 @@ impl ProxyProfile {
     /// The profile of a configuration that doesn't choose one.
     pub const DEFAULT: Self = Self::Compatible;
 
-    /// The profile that the annotation of an EnvoyProxy names, if it has one that names a profile. `LeanStatistics` gives
-    /// `Compatible`, whose clusters it has.
-    pub fn annotated(envoy_proxy: &EnvoyProxy) -> Option<Self> {
-        ProfileChoice::annotated(envoy_proxy).map(ProfileChoice::clusters)
-    }
-
     /// The fault of an annotation that names no profile. Its path leads into the EnvoyProxy.
     pub fn annotation_fault(envoy_proxy: &EnvoyProxy) -> Option<Diagnostic> {
         let error = annotation(envoy_proxy)?.parse::<ProfileChoice>().err()?;
@@ -112,16 +105,21 @@ mod tests {
 
     #[test]
     fn profile_is_that_of_the_installation_unless_an_annotation_overrides_it() {
-        let default = Config::default();
-        let lean = Config::new(&EnvoyGateway::from_value(&json!({"proxyProfile": "Lean"})).unwrap());
-        for (config, proxy, expected) in [
-            (&default, None, ProxyProfile::Compatible),
-            (&default, Some(annotated("Lean")), ProxyProfile::Lean),
-            (&lean, None, ProxyProfile::Lean),
-            (&lean, Some(EnvoyProxy::default()), ProxyProfile::Lean),
-            (&lean, Some(annotated("Compatible")), ProxyProfile::Compatible),
+        use ProfileChoice::{Compatible, Lean, LeanStatistics};
+        for (installed, proxy, expected) in [
+            (None, None, Compatible),
+            (None, Some(annotated("Lean")), Lean),
+            (Some(Lean), None, Lean),
+            (Some(Lean), Some(EnvoyProxy::default()), Lean),
+            (Some(Lean), Some(annotated("Compatible")), Compatible),
+            (Some(Lean), Some(annotated("LeanStatistics")), LeanStatistics),
+            (Some(LeanStatistics), None, LeanStatistics),
+            (Some(LeanStatistics), Some(annotated("Compatible")), Compatible),
         ] {
-            assert_eq!(ProxyProfile::of(config, proxy.as_ref()), expected, "{proxy:?}");
+            let written = installed.map_or(json!({}), |profile| json!({"proxyProfile": profile}));
+            let file = EnvoyGateway::from_value(&written).unwrap();
+            let profile = Config::new(&file).profile(file.runtime_flags.as_ref(), proxy.as_ref());
+            assert_eq!(profile, expected, "{written} {proxy:?}");
         }
     }
 

@@ -81,7 +81,8 @@ impl LabelSelectorRequirement {
         }
     }
 
-    fn matches(&self, labels: &Labels) -> bool {
+    /// Whether these labels meet it.
+    pub fn matches(&self, labels: &Labels) -> bool {
         let value = labels.get(&self.key);
         match self.operator {
             LabelSelectorOperator::In => value.is_some_and(|value| self.values.iter().any(|wanted| wanted == value)),

@@ -36,7 +36,7 @@ fn read_routes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<
     Ok(names.map(|names| names.iter().filter_map(|name| RuleId::route(name)).collect()))
 }
 
-/// What happened to an object.
+/// What happened to an object, in the form that is stored and released. Read it with [`Self::kind`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EventDetail {
     /// It was created.
@@ -60,58 +60,111 @@ pub enum EventDetail {
         /// How many went.
         removed: usize,
     },
-    /// One of its proxies ended, and was started again.
+    /// A restart of one of its proxies, a drain, or scaling.
     ProxyRestarted {
-        /// The proxy.
+        /// The proxy; empty for a drain, and `*` for scaling.
         proxy: String,
         /// How it ended, such as `signal 9` or `OOMKilled`.
         reason: String,
     },
 }
 
-/// In place of a proxy's name, it marks an [`EventDetail::proxies`].
+/// What happened to an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EventKind<'e> {
+    /// It was created.
+    Created {
+        /// The field manager that wrote it.
+        manager: Option<&'e str>,
+    },
+    /// Some of its fields changed.
+    Changed {
+        /// Their paths.
+        fields: &'e [String],
+        /// The field manager that wrote them.
+        manager: Option<&'e str>,
+    },
+    /// It was deleted.
+    Deleted,
+    /// Ready endpoints came or went.
+    Endpoints {
+        /// How many came.
+        added: usize,
+        /// How many went.
+        removed: usize,
+    },
+    /// One of its proxies ended, and was started again.
+    Restart {
+        /// The proxy.
+        proxy: &'e str,
+        /// How it ended, such as `signal 9` or `OOMKilled`.
+        reason: &'e str,
+    },
+    /// Its proxies began to drain connections.
+    Drain {
+        /// Where, such as `listeners http and https`.
+        listeners: &'e str,
+    },
+    /// Ready proxies came or went.
+    Scaling {
+        /// How many came.
+        added: usize,
+        /// How many went.
+        removed: usize,
+        /// How many were ready afterwards.
+        ready: usize,
+    },
+}
+
+impl EventKind<'_> {
+    /// Whether it happened to proxies. Such an event is an effect, and not a change of an object.
+    pub const fn is_of_proxies(self) -> bool {
+        matches!(self, Self::Restart { .. } | Self::Drain { .. } | Self::Scaling { .. })
+    }
+}
+
+/// In place of a proxy's name, it marks [`EventKind::Scaling`].
 const ALL_PROXIES: &str = "*";
 
-/// A drain, and proxies that come or go, are stored as the restart of no proxy in particular, since a new variant would
-/// break programs that match on these. Like a restart, they are effects and no edits.
-#[doc(hidden)]
 impl EventDetail {
-    /// The proxies of the Gateway began to drain the connections of these `listeners`.
+    /// An [`EventKind::Restart`].
+    pub const fn restart(proxy: String, reason: String) -> Self {
+        Self::ProxyRestarted { proxy, reason }
+    }
+
+    /// An [`EventKind::Drain`].
     pub const fn drain(listeners: String) -> Self {
-        Self::ProxyRestarted {
-            proxy: String::new(),
-            reason: listeners,
-        }
+        Self::restart(String::new(), listeners)
     }
 
-    /// Whether it is a [`Self::drain`].
-    pub const fn is_drain(&self) -> bool {
-        matches!(self, Self::ProxyRestarted { proxy, reason: _ } if proxy.is_empty())
-    }
-
-    /// Ready proxies of the Gateway were `added` or `removed`, after which it had so many `ready` ones.
+    /// An [`EventKind::Scaling`].
     pub fn proxies(added: usize, removed: usize, ready: usize) -> Self {
-        Self::ProxyRestarted {
-            proxy: ALL_PROXIES.to_owned(),
-            reason: format!("{added} {removed} {ready}"),
-        }
+        Self::restart(ALL_PROXIES.to_owned(), format!("{added} {removed} {ready}"))
     }
 
-    /// The arguments of [`Self::proxies`], if it is such an event.
-    pub fn proxy_counts(&self) -> Option<(usize, usize, usize)> {
-        let Self::ProxyRestarted { proxy, reason } = self else {
-            return None;
-        };
-        if proxy != ALL_PROXIES {
-            return None;
+    /// What happened.
+    pub fn kind(&self) -> EventKind<'_> {
+        match self {
+            Self::Created { manager } => EventKind::Created {
+                manager: manager.as_deref(),
+            },
+            Self::Changed { fields, manager } => EventKind::Changed {
+                fields,
+                manager: manager.as_deref(),
+            },
+            Self::Deleted => EventKind::Deleted,
+            &Self::Endpoints { added, removed } => EventKind::Endpoints { added, removed },
+            Self::ProxyRestarted { proxy, reason } if proxy.is_empty() => EventKind::Drain { listeners: reason },
+            Self::ProxyRestarted { proxy, reason } => {
+                let mut counts = reason.split(' ').map_while(|count| count.parse().ok());
+                match (proxy.as_str(), counts.next(), counts.next(), counts.next()) {
+                    (ALL_PROXIES, Some(added), Some(removed), Some(ready)) => {
+                        EventKind::Scaling { added, removed, ready }
+                    }
+                    _ => EventKind::Restart { proxy, reason },
+                }
+            }
         }
-        let mut counts = reason.split(' ').map_while(|count| count.parse().ok());
-        Some((counts.next()?, counts.next()?, counts.next()?))
-    }
-
-    /// Whether a proxy really ended and was started again.
-    pub fn is_restart(&self) -> bool {
-        matches!(self, Self::ProxyRestarted { .. }) && !self.is_drain() && self.proxy_counts().is_none()
     }
 }
 
@@ -120,7 +173,7 @@ pub(super) fn times_without_proxy(events: &[HistoryEvent], ir_key: &str) -> Vec<
     let mut times = Vec::new();
     let mut began = None;
     for event in events {
-        if let Some((_, _, ready)) = event.detail.proxy_counts()
+        if let EventKind::Scaling { ready, .. } = event.detail.kind()
             && event.fleets.iter().any(|fleet| **fleet == *ir_key)
         {
             if ready == 0 {

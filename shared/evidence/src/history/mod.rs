@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 pub use self::counts::{Interval, OutcomeKey, TimeSpent, TrafficCounts, add_intervals};
 pub use self::estimate::SampledCount;
-pub use self::events::{EventDetail, HistoryEvent};
+pub use self::events::{EventDetail, EventKind, HistoryEvent};
 pub use self::latency::Latencies;
 pub use self::packed::FORMAT;
 pub use self::rule::{EndpointSeries, HISTORY_SECONDS, RecordedRequest, RuleHistory};

@@ -88,9 +88,8 @@ pub struct ProxyServicePort {
     pub protocol: String,
     /// The port of the nodes that clients connect to instead, if the Service has the type NodePort.
     pub node_port: Option<i64>,
-    /// The annotation with which the load balancer terminates TLS at this port, and forwards plaintext. Without one,
-    /// that with which it sends a PROXY protocol header here, but not at every port. [`Self::tls_termination`] and
-    /// [`ProxyService::proxy_header_at`] tell them apart.
+    /// An annotation about TLS or the PROXY protocol at this port. Read it with [`Self::tls_termination`] and
+    /// [`ProxyService::proxy_header_at`].
     pub tls_annotation: Option<&'static str>,
     /// Where it leads.
     pub target: PortTarget,
@@ -154,20 +153,38 @@ impl ServiceState {
     }
 }
 
+/// What an annotation, by its name, has the load balancer do at one port.
+enum PortAnnotation {
+    /// Terminate TLS, and forward plaintext. It hides a `ProxyHeader` of the same port.
+    TlsTermination(&'static str),
+    /// Send a PROXY protocol header, which it doesn't do at every port.
+    ProxyHeader(&'static str),
+}
+
 impl ProxyServicePort {
+    fn annotation(&self) -> Option<PortAnnotation> {
+        Some(match self.tls_annotation? {
+            name @ annotations::AWS_CERTIFICATE => PortAnnotation::TlsTermination(name),
+            name => PortAnnotation::ProxyHeader(name),
+        })
+    }
+
     /// The annotation with which the load balancer terminates TLS at this port, and forwards plaintext.
     pub fn tls_termination(&self) -> Option<&'static str> {
-        self.tls_annotation.filter(|name| *name == annotations::AWS_CERTIFICATE)
+        match self.annotation()? {
+            PortAnnotation::TlsTermination(name) => Some(name),
+            PortAnnotation::ProxyHeader(_) => None,
+        }
     }
 }
 
 impl ProxyService {
     /// The annotation with which the load balancer sends a PROXY protocol header at `port`.
     pub fn proxy_header_at(&self, port: &ProxyServicePort) -> Option<&'static str> {
-        if port.tls_termination().is_some() {
-            return self.proxy_header_annotation;
+        match port.annotation() {
+            Some(PortAnnotation::ProxyHeader(name)) => self.proxy_header_annotation.or(Some(name)),
+            Some(PortAnnotation::TlsTermination(_)) | None => self.proxy_header_annotation,
         }
-        self.proxy_header_annotation.or(port.tls_annotation)
     }
 
     fn read(service: &Value, objects: &ServiceObjects<'_>) -> Self {

@@ -1,6 +1,6 @@
 //! Finds in the history when the change that a caller waited for began, and when it was complete.
 
-use gateway_evidence::history::{EventDetail, HistoryEvent};
+use gateway_evidence::history::{EventKind, HistoryEvent};
 
 /// How long before the wait the change may have ended, in milliseconds.
 const MAX_AGE: u64 = 120_000;
@@ -34,13 +34,13 @@ pub(super) struct Change<'h> {
 
 /// Whether `event` may be a step of a rollout. A user writes the endpoints of a Backend.
 fn is_rollout_step(event: &HistoryEvent) -> bool {
-    matches!(event.detail, EventDetail::Endpoints { .. }) && event.object.kind != "Backend"
+    matches!(event.detail.kind(), EventKind::Endpoints { .. }) && event.object.kind != "Backend"
 }
 
 /// Whether `earlier` belongs to the same change as `later`.
 fn is_same_change(earlier: &HistoryEvent, later: &HistoryEvent) -> bool {
     let pause = later.at.saturating_sub(earlier.at);
-    let is_creation = matches!(earlier.detail, EventDetail::Created { .. });
+    let is_creation = matches!(earlier.detail.kind(), EventKind::Created { .. });
     pause <= APPLY_PAUSE || (pause <= ROLLOUT_PAUSE && is_rollout_step(later) && !is_creation)
 }
 
@@ -51,7 +51,7 @@ impl<'h> Change<'h> {
         let wait_began = began.saturating_sub(waited);
         let mut first_event: Option<&HistoryEvent> = None;
         for &event in events.iter().rev() {
-            if event.at > began || matches!(event.detail, EventDetail::ProxyRestarted { .. }) {
+            if event.at > began || event.detail.kind().is_of_proxies() {
                 continue;
             }
             let belongs = match first_event {
@@ -67,10 +67,8 @@ impl<'h> Change<'h> {
         let change_began = first_event.map_or(wait_began.saturating_sub(UNSEEN_CHANGE_AGE), |event| event.at);
         let mut earlier_steps = Vec::new();
         for event in events.iter().rev() {
-            let is_step = !matches!(
-                event.detail,
-                EventDetail::Created { .. } | EventDetail::ProxyRestarted { .. }
-            );
+            let kind = event.detail.kind();
+            let is_step = !kind.is_of_proxies() && !matches!(kind, EventKind::Created { .. });
             if is_step && event.at < change_began && event.at + MAX_LENGTH >= change_began {
                 earlier_steps.push(event.at / 1000);
             }

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::cause::{Cause, CauseEffect};
-use gateway_evidence::history::{HistoryEvent, Interval, Latencies, TrafficCounts, TrafficHistory, add_intervals};
+use gateway_evidence::history::{
+    EventKind, HistoryEvent, Interval, Latencies, TrafficCounts, TrafficHistory, add_intervals,
+};
 use gateway_evidence::incidents::TrafficSymptom;
 use gateway_evidence::judge::TrafficJudge;
 use gateway_evidence::questions::{Comparison, MIN_REQUESTS, Period, describe_rate};
-use gateway_findings::catalogue::{
-    ALL_DENIED, FEWER_SUCCEED, NO_SUCCESS, REQUESTS_HANG, REQUESTS_QUEUE, SLOWER, TRAFFIC_STOPPED,
-};
+use gateway_findings::catalogue::{ALL_DENIED, FEWER_SUCCEED, NO_SUCCESS, SLOWER, TRAFFIC_STOPPED};
+use gateway_findings::columns::RequestEffect;
 use gateway_findings::report::{API_VERSION, ReportedObject, Severity};
 use gateway_findings::words::{age, list};
 use gateway_reports::facts::ExplainContext;
@@ -336,7 +337,7 @@ impl Observer<'_, '_> {
         let earlier = self.changed.saturating_sub(BEFORE_SECONDS)..self.changed;
         let mut unstable: BTreeSet<&ReportedObject> = BTreeSet::new();
         for event in events {
-            if !event.detail.is_restart() {
+            if !matches!(event.detail.kind(), EventKind::Restart { .. }) {
                 continue;
             }
             let second = event.at / 1000;
@@ -378,7 +379,7 @@ impl Observer<'_, '_> {
                     }
                     (_, Some(onset)) => onset >= change.after_from,
                 };
-                let is_stuck = [REQUESTS_HANG, REQUESTS_QUEUE].contains(&problem.code);
+                let is_stuck = problem.columns().means(RequestEffect::RequestsWait);
                 if is_stuck || !is_judged || (is_new && !is_worse) {
                     self.judgement
                         .worse

@@ -6,10 +6,7 @@ use gateway_evidence::requests::{ListenerId, RuleId};
 
 /// The requests at the port of the listener `id` that reached a Route and didn't succeed; `None` for any other ID.
 pub(super) fn routed_outcomes<'h>(history: &'h TrafficHistory, id: &RuleId) -> Option<(&'h RuleId, &'h RuleHistory)> {
-    let routed = ListenerId {
-        chain: ListenerId::ROUTED,
-        ..ListenerId::parse(&id.rule)?
-    };
+    let routed = ListenerId::parse(&id.rule)?.routed();
     history.rules.get_key_value(&RuleId {
         rule: routed.name().into(),
         ..id.clone()

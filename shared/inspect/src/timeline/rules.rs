@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_evidence::history::{EventDetail, HistoryEvent};
+use gateway_evidence::history::{EventKind, HistoryEvent};
 use gateway_evidence::judge::TrafficJudge;
 use gateway_evidence::questions::Series;
 use gateway_findings::report::ReportedObject;
@@ -80,10 +80,14 @@ fn may_add_backend(field: &str) -> bool {
 pub(super) fn with_changed_backends(events: &[&HistoryEvent], changed: u64) -> BTreeSet<ReportedObject> {
     let mut objects = BTreeSet::new();
     for event in events {
-        let may_add = match &event.detail {
-            EventDetail::Created { .. } => true,
-            EventDetail::Changed { fields, .. } => fields.iter().any(|field| may_add_backend(field)),
-            EventDetail::Deleted | EventDetail::Endpoints { .. } | EventDetail::ProxyRestarted { .. } => false,
+        let may_add = match event.detail.kind() {
+            EventKind::Created { .. } => true,
+            EventKind::Changed { fields, .. } => fields.iter().any(|field| may_add_backend(field)),
+            EventKind::Deleted
+            | EventKind::Endpoints { .. }
+            | EventKind::Restart { .. }
+            | EventKind::Drain { .. }
+            | EventKind::Scaling { .. } => false,
         };
         if may_add && event.at / 1000 >= changed {
             objects.insert(identity(&event.object.kind, &event.object.object_key()));

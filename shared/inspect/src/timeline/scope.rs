@@ -7,7 +7,7 @@ use gateway_api::kinds::{Capability, ObjectKind};
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawId;
 use gateway_evidence::history::{EndpointSeries, HistoryEvent, REMOVED_RULES, RuleHistory, TrafficHistory};
-use gateway_evidence::requests::{ListenerId, RequestScope, RuleId};
+use gateway_evidence::requests::{ListenerId, ListenerScope, RequestScope, RuleId};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::ReportedObject;
 use gateway_reports::facts::ExplainContext;
@@ -265,7 +265,7 @@ impl TimelineScope {
     ) -> Option<TrafficSource<'h>> {
         let translation = &context.outcome.translation;
         let listener = ListenerId::parse(&id.rule);
-        if listener.is_some_and(|listener| listener.chain == ListenerId::ROUTED) {
+        if listener.is_some_and(|listener| listener.scope() == ListenerScope::Routed) {
             return None;
         }
         let envoy_port = listener.map_or(0, |listener| u32::from(listener.port));

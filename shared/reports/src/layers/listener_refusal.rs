@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use gateway_api::config::AgentMode;
 use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
 use gateway_api::gateway_api::gateway::tls::TlsModeType;
 use gateway_api::kubernetes::metadata::ObjectKey;
@@ -274,7 +275,7 @@ impl<'a> AttachmentContext<'a> {
             .resources
             .namespaces()
             .get(&ObjectKey::new("", namespace));
-        let is_standalone = self.context.outcome.config.is_standalone();
+        let is_standalone = self.context.outcome.config.mode() == AgentMode::Standalone;
         let labels = Namespace::known_labels(namespace_object.map(AsRef::as_ref), namespace, is_standalone);
         let allows_namespace = listener
             .namespaces

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use gateway_api::config::AgentMode;
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::gateway_api::gateway::Gateway;
@@ -419,7 +420,7 @@ pub(super) fn select_namespace(
     let key = ObjectKey::cluster(namespace);
     let fixes = namespaces::select(owner, path, selector, &context.subject("Namespace", &key), what);
     let Some(object) = context.outcome.resources.namespaces().get(&key) else {
-        if !context.outcome.config.is_standalone() {
+        if context.outcome.config.mode() == AgentMode::Cluster {
             return fixes;
         }
         return fixes

@@ -3,7 +3,7 @@
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_api::raw_object::split_extension_key;
 use gateway_documents::similar::similar;
-use gateway_evidence::history::EventDetail;
+use gateway_evidence::history::EventKind;
 use gateway_findings::catalogue;
 use gateway_findings::extension_kind::EXTENSION;
 use gateway_findings::fix::Fix;
@@ -46,7 +46,7 @@ fn deleted(context: &ExplainContext<'_>, subject: &ReportedObject) -> Option<Pro
     let history = context.live?.history.as_ref()?;
     let deletion = history.events.iter().rev().find(|event| {
         let is_subject = event.object.kind == subject.kind && event.object.key() == subject.key();
-        is_subject && event.detail == EventDetail::Deleted
+        is_subject && event.detail.kind() == EventKind::Deleted
     })?;
 
     let ago = age(history.now.saturating_sub(deletion.at) / 1000);

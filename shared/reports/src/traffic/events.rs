@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use gateway_api::kubernetes::metadata::Timestamp;
-use gateway_evidence::history::{EventDetail, HistoryEvent, TrafficHistory};
+use gateway_evidence::history::{EventKind, HistoryEvent, TrafficHistory};
 use gateway_findings::problem::Problem;
 use gateway_findings::report::Fact;
 use gateway_findings::words::{count, list};
@@ -69,33 +69,26 @@ pub fn describe(context: &ExplainContext<'_>, event: &HistoryEvent) -> String {
     } else {
         format!("a {kind}")
     };
-    let by = |manager: &Option<String>| match manager {
+    let by = |manager: Option<&str>| match manager {
         Some(manager) if is_visible => format!(" by {manager}"),
         _ => String::new(),
     };
 
-    if let Some((added, removed, ready)) = event.detail.proxy_counts() {
-        return format!("{object} {}", proxy_changes(added, removed, ready));
-    }
-    match &event.detail {
-        EventDetail::Created { manager } => format!("{object} was created{}", by(manager)),
-        EventDetail::Changed { fields, manager } if is_visible && !fields.is_empty() => {
+    match event.detail.kind() {
+        EventKind::Created { manager } => format!("{object} was created{}", by(manager)),
+        EventKind::Changed { fields, manager } if is_visible && !fields.is_empty() => {
             format!("{object} was changed{}: {}", by(manager), list(fields, "and"))
         }
-        EventDetail::Changed { fields: _, manager } => format!("{object} was changed{}", by(manager)),
-        EventDetail::Deleted => format!("{object} was deleted"),
-        EventDetail::Endpoints { added, removed } => format!("{object} {}", endpoint_changes(*added, *removed)),
-        EventDetail::ProxyRestarted {
-            proxy: _,
-            reason: listeners,
-        } if event.detail.is_drain() => {
+        EventKind::Changed { fields: _, manager } => format!("{object} was changed{}", by(manager)),
+        EventKind::Deleted => format!("{object} was deleted"),
+        EventKind::Endpoints { added, removed } => format!("{object} {}", endpoint_changes(added, removed)),
+        EventKind::Restart { proxy, reason } if is_visible => format!("proxy {proxy} of {object} restarted ({reason})"),
+        EventKind::Restart { proxy: _, reason } => format!("a proxy of {object} restarted ({reason})"),
+        EventKind::Drain { listeners } => {
             let listeners = if is_visible { listeners } else { "a listener" };
             format!("{object} began to drain {listeners}, which closes open connections")
         }
-        EventDetail::ProxyRestarted { proxy, reason } if is_visible => {
-            format!("proxy {proxy} of {object} restarted ({reason})")
-        }
-        EventDetail::ProxyRestarted { proxy: _, reason } => format!("a proxy of {object} restarted ({reason})"),
+        EventKind::Scaling { added, removed, ready } => format!("{object} {}", proxy_changes(added, removed, ready)),
     }
 }
 
@@ -158,6 +151,7 @@ fn timestamp(milliseconds: u64) -> Option<Timestamp> {
 
 #[cfg(test)]
 mod tests {
+    use gateway_evidence::history::EventDetail;
     use std::collections::BTreeSet;
 
     use gateway_evidence::live::LiveEvidence;

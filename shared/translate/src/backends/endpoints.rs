@@ -37,7 +37,7 @@ pub fn endpoints(
 ) -> Result<(Vec<DestinationEndpoint>, Option<DestinationAddressType>), RouteFault> {
     let slices = view.endpoint_slices(owner, key);
     for slice in &slices {
-        if let Some(fault) = address_fault(slice, view.config().protects_loopback) {
+        if let Some(fault) = address_fault(slice, view.config().mode().refuses_loopback()) {
             return Err(fault);
         }
     }
@@ -86,10 +86,10 @@ fn address_type(slice: &EndpointSlice) -> DestinationAddressType {
 }
 
 /// The fault for the first unusable address in a slice.
-fn address_fault(slice: &EndpointSlice, protects_loopback: bool) -> Option<RouteFault> {
+fn address_fault(slice: &EndpointSlice, refuses_loopback: bool) -> Option<RouteFault> {
     for (endpoint_index, endpoint) in slice.endpoints.iter().enumerate() {
         for (address_index, address) in endpoint.addresses.iter().enumerate() {
-            let Err(problem) = check_address(address, address_type(slice), protects_loopback) else {
+            let Err(problem) = check_address(address, address_type(slice), refuses_loopback) else {
                 continue;
             };
             let message = format!("{address:?} in EndpointSlice {} {problem}", slice.key());
@@ -107,12 +107,12 @@ fn address_fault(slice: &EndpointSlice, protects_loopback: bool) -> Option<Route
 fn check_address(
     address: &str,
     address_type: DestinationAddressType,
-    protects_loopback: bool,
+    refuses_loopback: bool,
 ) -> Result<(), &'static str> {
     if address_type == DestinationAddressType::Fqdn {
         // The API server refuses loopback addresses, but not names for them. In a pod, Envoy's admin interface is on
         // loopback.
-        if protects_loopback && local_address::is_loopback_host(address) {
+        if refuses_loopback && local_address::is_loopback_host(address) {
             return Err("points to the proxy itself: use the hostname of the backend");
         }
     } else if address.parse::<IpAddr>().is_err() {

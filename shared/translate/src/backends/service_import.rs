@@ -30,7 +30,7 @@ pub fn setting(
         app_protocol::upstream_protocol(referrer.speaks, port.app_protocol.as_deref());
 
     let ip_endpoints = if referrer.routes_to_services() {
-        ip_endpoints(import, port.port, view.config().protects_loopback)
+        ip_endpoints(import, port.port, view.config().mode().refuses_loopback())
     } else {
         Vec::new()
     };
@@ -56,14 +56,14 @@ pub fn setting(
 }
 
 /// One endpoint for each usable entry of `spec.ips`, which the CRD doesn't validate.
-fn ip_endpoints(import: &ServiceImport, port: i32, protects_loopback: bool) -> Vec<DestinationEndpoint> {
+fn ip_endpoints(import: &ServiceImport, port: i32, refuses_loopback: bool) -> Vec<DestinationEndpoint> {
     let mut endpoints = Vec::new();
     for text in &import.spec.ips {
         let Ok(address) = text.parse::<IpAddr>() else {
             continue;
         };
         // In a pod, Envoy's admin interface is on loopback.
-        if protects_loopback && local_address::is_loopback(address) {
+        if refuses_loopback && local_address::is_loopback(address) {
             continue;
         }
         endpoints.push(cluster_ip_endpoint(text, port));

@@ -140,7 +140,7 @@ fn endpoint_fault(index: usize, endpoint: &BackendEndpoint, config: &Config) -> 
 fn hostname_fault(name: &str, config: &Config) -> Option<String> {
     if !is_subdomain(name.strip_suffix('.').unwrap_or(name)) {
         Some(format!("{name:?} is not a valid hostname"))
-    } else if config.protects_loopback
+    } else if config.mode().refuses_loopback()
         && name.contains('.')
         && local_address::is_loopback_host(name)
         && !is_ip_address(name)

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_api::backend::Backend;
-use gateway_api::config::Config;
+use gateway_api::config::{AgentMode, Config};
 use gateway_api::envoy_gateway::behavior::Conventions;
 use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::envoy_proxy::profile::ProfileChoice;
@@ -105,13 +105,8 @@ impl<'a> TrackedResources<'a> {
 
     /// The profile of a fleet with this effective EnvoyProxy.
     pub(crate) fn profile(&self, envoy_proxy: Option<&EnvoyProxy>) -> ProfileChoice {
-        if let Some(annotated) = envoy_proxy.and_then(ProfileChoice::annotated) {
-            return annotated;
-        }
-        match self.resources.runtime_flags() {
-            Some(flags) => flags.profile(self.config.proxy_profile),
-            None => self.config.proxy_profile.into(),
-        }
+        let flags = self.resources.runtime_flags().map(Arc::as_ref);
+        self.config.profile(flags, envoy_proxy)
     }
 
     /// The current time. Not recorded as a look-up: a result that depends on it must record when it expires.
@@ -334,7 +329,8 @@ impl<'a> TrackedResources<'a> {
     pub fn namespace_labels(&self, name: &str) -> Option<Cow<'a, Labels>> {
         let key = ObjectKey::new("", name);
         let stored = self.look_up(self.resources.namespaces(), &key);
-        Namespace::known_labels(stored.map(Arc::as_ref), name, self.config().is_standalone())
+        let is_standalone = self.config().mode() == AgentMode::Standalone;
+        Namespace::known_labels(stored.map(Arc::as_ref), name, is_standalone)
     }
 
     /// The policies that target the object `key` by name.

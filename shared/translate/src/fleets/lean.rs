@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use gateway_api::envoy_proxy::EnvoyProxySpec;
-use gateway_api::envoy_proxy::profile::ProxyProfile;
+use gateway_api::envoy_proxy::profile::ProfileChoice;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawObject;
 use gateway_ir::destination::BackendCluster;
@@ -49,13 +49,12 @@ pub(super) fn sharing(
     merged: bool,
     frame: &Xds,
 ) -> Option<LeanSharing> {
-    let config = view.config();
     let envoy_proxy = member.envoy_proxy.as_deref();
-    if ProxyProfile::of(config, envoy_proxy) != ProxyProfile::Lean || merged || member.merge_backends.is_some() {
+    if view.profile(envoy_proxy) != ProfileChoice::Lean || merged || member.merge_backends.is_some() {
         return None;
     }
     // An extension server may refer to any cluster.
-    if !config.extension_servers.is_empty() {
+    if !view.config().extension_servers.is_empty() {
         return None;
     }
 

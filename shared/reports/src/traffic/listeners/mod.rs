@@ -10,10 +10,10 @@ use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawKind::ClientTrafficPolicy;
 use gateway_evidence::cause::Cause;
 use gateway_evidence::health::{NEARLY_ALL_PERCENT, is_at_least_percent};
-use gateway_evidence::history::{EventDetail, HistoryEvent, Interval, add_intervals};
+use gateway_evidence::history::{EventKind, HistoryEvent, Interval, add_intervals};
 use gateway_evidence::judge::TrafficJudge;
 use gateway_evidence::questions::{OutcomeConcern, OutcomeSymptom, Series, is_fixed};
-use gateway_evidence::requests::{ListenerId, MIN_STREAK, OutcomeGroup, RuleRequests};
+use gateway_evidence::requests::{ListenerId, ListenerScope, MIN_STREAK, OutcomeGroup, RuleRequests};
 use gateway_findings::catalogue::{NO_ROUTE_MATCHES, NO_SUCCESS};
 use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
@@ -155,17 +155,19 @@ fn successes_at(groups: &CountsByListeners<'_>, ir_key: &Arc<str>, names: &[&str
 /// The IR listeners that the traffic of `id` was meant for.
 fn ir_listeners<'f>(xds: &'f Xds, id: ListenerId<'_>) -> Vec<&'f CoreListenerDetails> {
     let is_on_port = |core: &CoreListenerDetails| core.port == u32::from(id.port);
+    let is_chain = |name: &str| id.scope() == ListenerScope::Chain(name);
+    let lacks_chain = id.scope() == ListenerScope::NoChain;
     let mut listeners = Vec::new();
     for listener in &xds.http {
         // Port 0 stands for any port. Listeners without TLS share a filter chain.
         let has_port = id.port == 0 || is_on_port(&listener.core);
-        let has_chain = id.chain.is_empty() || listener.tls.is_none() || listener.core.name == id.chain;
+        let has_chain = lacks_chain || listener.tls.is_none() || is_chain(&listener.core.name);
         if has_port && has_chain {
             listeners.push(&listener.core);
         }
     }
     for listener in xds.tcp.iter().filter(|listener| is_on_port(&listener.core)) {
-        if id.chain.is_empty() || listener.routes.iter().any(|route| route.name == id.chain) {
+        if lacks_chain || listener.routes.iter().any(|route| is_chain(&route.name)) {
             listeners.push(&listener.core);
         }
     }
@@ -411,7 +413,7 @@ impl JudgedListeners<'_> {
                 key: object.object_key(),
             };
             let is_gone =
-                *detail == EventDetail::Deleted && self.context.outcome.translation.routes.get(&route).is_none();
+                detail.kind() == EventKind::Deleted && self.context.outcome.translation.routes.get(&route).is_none();
             if !is_gone || !around.contains(at) {
                 continue;
             }

@@ -1,7 +1,7 @@
 //! Tells the judge of a rule or listener what its intervals don't show.
 
 use gateway_api::kubernetes::metadata::Object as _;
-use gateway_evidence::history::{EventDetail, HistoryEvent, Interval, TrafficHistory};
+use gateway_evidence::history::{EventKind, HistoryEvent, Interval, TrafficHistory};
 use gateway_evidence::judge::TrafficJudge;
 use gateway_evidence::requests::{RuleId, WINDOW_SECONDS};
 
@@ -23,8 +23,8 @@ pub(in crate::traffic) fn judge(
             .as_ref()
             .is_some_and(|routes| TrafficJudge::is_own_change(routes.len()))
         {
-            match event.detail {
-                EventDetail::Endpoints { .. } => rollouts.push(event.at / 1000),
+            match event.detail.kind() {
+                EventKind::Endpoints { .. } => rollouts.push(event.at / 1000),
                 _ => edits.push(event.at / 1000),
             }
         }

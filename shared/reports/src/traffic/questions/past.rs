@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use gateway_evidence::cause::CauseEffect;
 use gateway_evidence::history::{
-    EndpointSeries, EventDetail, HistoryEvent, Interval, OutcomeKey, RuleHistory, TrafficCounts, TrafficHistory,
+    EndpointSeries, EventKind, HistoryEvent, Interval, OutcomeKey, RuleHistory, TrafficCounts, TrafficHistory,
     add_intervals,
 };
 use gateway_evidence::incidents::{RecordedIncident, TrafficSymptom};
@@ -310,10 +310,8 @@ impl<'a> RuleTraffic<'a> {
     fn edits(&self) -> Vec<u64> {
         let mut ages = Vec::new();
         for event in self.events.iter().rev() {
-            if !matches!(
-                event.detail,
-                EventDetail::Endpoints { .. } | EventDetail::ProxyRestarted { .. }
-            ) {
+            let kind = event.detail.kind();
+            if !kind.is_of_proxies() && !matches!(kind, EventKind::Endpoints { .. }) {
                 ages.push(self.now.saturating_sub(event.at));
             }
         }

@@ -35,7 +35,7 @@ fn is_host_and_port(authority: &Authority) -> bool {
 pub(super) fn check_destination(url: &str, config: &Config) -> Result<(), String> {
     let uri: Option<Uri> = url.parse().ok();
     let host = uri.as_ref().and_then(Uri::host).unwrap_or_default();
-    if config.protects_loopback && local_address::is_loopback_host(host) {
+    if config.mode().refuses_loopback() && local_address::is_loopback_host(host) {
         Err(format!(
             "{url:?} points to the proxy itself; use the address of the server"
         ))
