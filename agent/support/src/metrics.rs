@@ -262,7 +262,7 @@ enum ScrapedMetric {
 
 impl fmt::Debug for ScrapedMetric {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Sampled")
+        f.write_str("ScrapedMetric")
     }
 }
 

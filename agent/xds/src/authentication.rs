@@ -234,7 +234,7 @@ pub struct ProxyAuthenticator {
 
 impl std::fmt::Debug for ProxyAuthenticator {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Authentication").finish_non_exhaustive()
+        f.debug_struct("ProxyAuthenticator").finish_non_exhaustive()
     }
 }
 

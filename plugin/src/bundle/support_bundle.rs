@@ -82,7 +82,7 @@ pub struct SupportBundle {
 
 impl std::fmt::Debug for SupportBundle {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Recorded")
+        f.debug_struct("SupportBundle")
             .field("name", &self.name)
             .finish_non_exhaustive()
     }

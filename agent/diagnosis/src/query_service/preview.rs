@@ -33,7 +33,7 @@ pub struct Previewer {
 
 impl fmt::Debug for Previewer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Previews").finish_non_exhaustive()
+        f.debug_struct("Previewer").finish_non_exhaustive()
     }
 }
 

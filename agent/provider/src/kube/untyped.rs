@@ -28,7 +28,7 @@ impl From<PartialObjectMeta<Self>> for UntypedObject {
 /// Shows only the name, since the object may be a Secret.
 impl fmt::Debug for UntypedObject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Raw")
+        f.debug_struct("UntypedObject")
             .field("name", &self.metadata.name)
             .finish_non_exhaustive()
     }

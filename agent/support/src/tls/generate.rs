@@ -99,7 +99,7 @@ pub struct CertificatePair {
 
 impl std::fmt::Debug for CertificatePair {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Pair")
+        f.debug_struct("CertificatePair")
             .field("certificate", &self.certificate)
             .finish_non_exhaustive()
     }

@@ -84,7 +84,7 @@ pub(crate) struct DirectClient<'a> {
 
 impl std::fmt::Debug for DirectClient<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Direct")
+        f.debug_struct("DirectClient")
             .field("absence", &self.absence)
             .finish_non_exhaustive()
     }

@@ -98,7 +98,7 @@ pub(super) type PodName = (String, String);
 
 impl fmt::Debug for ProxyPods {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Pods")
+        f.debug_struct("ProxyPods")
             .field("namespace", &self.namespace)
             .finish_non_exhaustive()
     }
