@@ -3,6 +3,7 @@
 //! An amendment may change findings and append others. It neither removes nor reorders them.
 
 use gateway_findings::report::{Finding, Layer, Severity, Verdict};
+use gateway_trace::deciding;
 use gateway_trace::report::Trace;
 
 /// Applies `amend` to the findings of `layer`.
@@ -34,25 +35,18 @@ fn worst_finding(layer: &Layer) -> Option<&Finding> {
 
 /// Applies `amend`, which changes only the findings of `trace`.
 pub(super) fn amend_trace(trace: &mut Trace, amend: impl FnOnce(&mut Trace)) {
-    let of_rule = trace.findings.iter().position(|finding| decides(finding, trace));
-    let of_listener = trace
-        .listener_findings
-        .iter()
-        .position(|finding| decides(finding, trace));
+    let rule_count = trace.findings.len();
+    let findings = trace.findings.iter().chain(&trace.listener_findings);
+    let position = match deciding::find(trace.cause.as_deref(), &trace.fix, findings) {
+        // With other fixes, the cause is from a live request, and says more.
+        Some((position, finding)) if finding.fix == trace.fix => Some(position),
+        _ => None,
+    };
     amend(trace);
 
-    let deciding = match of_rule {
-        Some(index) => trace.findings.get(index),
-        None => of_listener.and_then(|index| trace.listener_findings.get(index)),
-    };
-    if let Some(finding) = deciding {
-        trace.cause = Some(format!("{} ({})", finding.cause, finding.code));
+    let mut earlier = trace.findings.iter().take(rule_count).chain(&trace.listener_findings);
+    if let Some(finding) = position.and_then(|position| earlier.nth(position)) {
+        trace.cause = Some(deciding::cause_of(finding));
         trace.fix.clone_from(&finding.fix);
     }
-}
-
-/// Whether `trace` has the code and the fixes of `finding`. A trace has no field for the code, which ends its cause.
-fn decides(finding: &Finding, trace: &Trace) -> bool {
-    let code = format!("({})", finding.code);
-    trace.cause.as_ref().is_some_and(|cause| cause.ends_with(&code)) && trace.fix == finding.fix
 }

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use gateway_api::backend_traffic_policy::response_override::ResponseOverrideSource;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue::{LISTENER_WARMING, NO_HEALTHY_ENDPOINT, NOT_RECOVERED, USELESS_REDIRECT};
-use gateway_findings::problem::{LayerResult, Problem, reported};
+use gateway_findings::columns::RequestEffect;
+use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, Layer, LayerName, Severity, Verdict};
+use gateway_findings::report::{Finding, LayerName, Severity, Verdict};
 use gateway_ir::traffic::TrafficFeatures;
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::traffic::RuleProblem;
@@ -18,15 +19,22 @@ use gateway_reports::traffic::rule::ServedRule;
 use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::policies::attachment::applied::PolicySettings;
 
-use crate::report::{ExpectedResponse, Trace, TracedBackend, keeps_clients_out};
+use crate::deciding;
+use crate::report::{ExpectedResponse, Trace, TracedBackend};
 
-/// `trace` with the cause and the fixes of `finding`.
-pub(crate) fn with_cause(finding: &Finding, trace: Trace) -> Trace {
+/// `trace` with the cause and the fixes of `problem`.
+pub(crate) fn with_cause(problem: &Problem, trace: Trace) -> Trace {
+    let finding = Finding::from(problem.clone());
     Trace {
-        cause: Some(format!("{} ({})", finding.cause, finding.code)),
-        fix: finding.fix.clone(),
+        cause: Some(deciding::cause_of(&finding)),
+        fix: finding.fix,
         ..trace
     }
+}
+
+/// Whether `problem` says that the Gateway's Service doesn't lead to the listener.
+fn keeps_clients_out(problem: &Problem) -> bool {
+    problem.is_error() && problem.columns().means(RequestEffect::ClientsKeptOut)
 }
 
 /// Whether `problem` says that Envoy has no endpoint, while it uses the unready ones in panic mode.
@@ -64,24 +72,20 @@ pub(crate) fn rule_results(context: &ExplainContext<'_>, trace: &Trace) -> Optio
     Some(layers)
 }
 
-/// The same as `explain` reports them.
-fn rule_layers(context: &ExplainContext<'_>, trace: &Trace) -> Option<Vec<Layer>> {
+/// The same, with what their source adds and leaves unknown.
+fn rule_layers(context: &ExplainContext<'_>, trace: &Trace) -> Option<Vec<LayerResult>> {
     let route = trace.winner()?.object.as_ref()?;
-    Some(reported(traced_layers::with_source(
+    Some(traced_layers::with_source(
         context,
         route,
         rule_results(context, trace)?,
-    )))
+    ))
 }
 
 /// The first error, with its layer.
-fn first_error(layers: &[Layer]) -> Option<(LayerName, &Finding)> {
+fn first_error(layers: &[LayerResult]) -> Option<(LayerName, &Problem)> {
     for layer in layers {
-        if let Some(error) = layer
-            .findings
-            .iter()
-            .find(|finding| finding.severity == Severity::Error)
-        {
+        if let Some(error) = layer.problems.iter().find(|problem| problem.is_error()) {
             return Some((layer.name, error));
         }
     }
@@ -90,8 +94,8 @@ fn first_error(layers: &[Layer]) -> Option<(LayerName, &Finding)> {
 
 /// Adds the cause for a request that the configuration makes fail.
 pub(crate) fn with_configuration_cause(context: &ExplainContext<'_>, trace: Trace) -> Trace {
-    match first_error(&reported(rule_results(context, &trace).unwrap_or_default())) {
-        Some((_, finding)) => with_cause(finding, trace),
+    match first_error(&rule_results(context, &trace).unwrap_or_default()) {
+        Some((_, error)) => with_cause(error, trace),
         None => Trace {
             cause: Some(trace.answer.text.clone()),
             ..trace
@@ -161,39 +165,40 @@ fn overrides_not_found(traffic: &TrafficFeatures) -> bool {
 
 /// Adds the verdict and the findings that `explain` has for the rule and the listener.
 pub(crate) fn with_verdict(context: &ExplainContext<'_>, trace: Trace) -> Trace {
-    let (mut trace, layers) = with_findings(context, trace);
+    let problems = TracedProblems::of(context, &trace);
+    let mut trace = problems.add_to(trace);
     // Without an agent, `gateway-offline` says how far the translation describes the proxies.
     if context.cluster_read().is_some() {
         return trace;
     }
     // No request gets as far as another error.
-    if let Some(error) = trace.unreachable_listener().cloned() {
-        return without_connection(&error, trace);
+    if let Some(error) = problems.unreachable_listener() {
+        return without_connection(error, trace);
     }
-    if let Some((layer, error)) = first_error(&layers) {
+    if let Some((layer, error)) = first_error(&problems.layers) {
         return with_error(trace, layer, error);
     }
 
     if !trace.succeeds() {
         trace.unknown = None;
     } else if context.live.is_some()
-        && let Some(layer) = layers.iter().find(|layer| layer.verdict == Verdict::Unknown)
+        && let Some(layer) = problems.layers.iter().find(|layer| layer.verdict == Verdict::Unknown)
     {
-        trace.unknown = Some(layer.reason().to_owned());
+        trace.unknown = Some(layer.summary.clone());
     }
     trace
 }
 
 /// `trace` for a listener that accepts no connection because of `error`.
-fn without_connection(error: &Finding, mut trace: Trace) -> Trace {
+fn without_connection(error: &Problem, mut trace: Trace) -> Trace {
     trace.answer = ExpectedResponse::without_status("no connection");
     trace.sent = None;
     with_cause(error, trace)
 }
 
 /// Makes `error`, which was found in `layer`, the cause, unless the request already fails for another reason.
-fn with_error(mut trace: Trace, layer: LayerName, error: &Finding) -> Trace {
-    if error.code == LISTENER_WARMING.code() {
+fn with_error(mut trace: Trace, layer: LayerName, error: &Problem) -> Trace {
+    if error.code == LISTENER_WARMING {
         return without_connection(error, trace);
     }
 
@@ -218,69 +223,101 @@ fn with_error(mut trace: Trace, layer: LayerName, error: &Finding) -> Trace {
 /// Adds the findings for a request that was just sent and succeeded. That disproves an error, or reduces it to a warning.
 /// The request didn't pass the Service, so an error there stays.
 pub(crate) fn after_success(context: &ExplainContext<'_>, trace: Trace) -> Trace {
-    let (mut trace, layers) = with_findings(context, trace);
-    let disproved: Vec<&Finding> = layers
+    let mut problems = TracedProblems::of(context, &trace);
+    let disproved: Vec<&Problem> = problems
+        .layers
         .iter()
         .filter(|layer| layer.name == LayerName::Warming)
-        .flat_map(|layer| &layer.findings)
-        .filter(|finding| finding.severity == Severity::Error || finding.code == NOT_RECOVERED.code())
-        .filter(|finding| !keeps_clients_out(finding))
+        .flat_map(|layer| &layer.problems)
+        .filter(|problem| problem.is_error() || problem.code == NOT_RECOVERED)
+        .filter(|problem| !keeps_clients_out(problem))
         .collect();
 
-    for findings in [&mut trace.findings, &mut trace.listener_findings] {
-        findings.retain(|finding| !disproved.contains(&finding));
-        for finding in findings {
-            if !keeps_clients_out(finding) {
-                finding.severity = Severity::Warning;
+    for listed in [&mut problems.of_rule, &mut problems.of_listener] {
+        listed.retain(|problem| !disproved.contains(&problem));
+        for problem in listed {
+            if !keeps_clients_out(problem) {
+                problem.severity = Severity::Warning;
             }
         }
     }
-    match trace.unreachable_listener().cloned() {
-        Some(error) => without_connection(&error, trace),
+    let trace = problems.add_to(trace);
+    match problems.unreachable_listener() {
+        Some(error) => without_connection(error, trace),
         None => trace,
     }
 }
 
-/// `trace` with its findings, and the layers that decide its verdict: those of the rule, or else of the listener.
-fn with_findings(context: &ExplainContext<'_>, mut trace: Trace) -> (Trace, Vec<Layer>) {
-    let listener_layers = match listener(&trace) {
-        Some((gateway, name)) => reported(traced_layers::of_listener(context, &gateway, &name)),
-        None => Vec::new(),
-    };
-    let rule_layers = rule_layers(context, &trace);
+/// What `explain` has for the rule and the listener of a trace.
+struct TracedProblems {
+    of_rule: Vec<Problem>,
+    /// Those that the rule doesn't have.
+    of_listener: Vec<Problem>,
+    /// The layers that decide the verdict: those of the rule, or else of the listener.
+    layers: Vec<LayerResult>,
+}
 
-    let mut listed: Vec<&Finding> = Vec::new();
-    for finding in rule_layers.iter().flatten().flat_map(|layer| &layer.findings) {
-        // Each proxy may report the same finding.
-        let is_listed = listed
-            .iter()
-            .any(|other| other.code == finding.code && other.cause == finding.cause);
-        if (finding.severity != Severity::Info || finding.acknowledged.is_some()) && !is_listed {
-            listed.push(finding);
-            trace.findings.push(finding.clone());
+impl TracedProblems {
+    fn of(context: &ExplainContext<'_>, trace: &Trace) -> Self {
+        let listener_layers = match listener(trace) {
+            Some((gateway, name)) => traced_layers::of_listener(context, &gateway, &name),
+            None => Vec::new(),
+        };
+        let rule_layers = rule_layers(context, trace);
+
+        let mut of_rule: Vec<Problem> = Vec::new();
+        for problem in rule_layers.iter().flatten().flat_map(|layer| &layer.problems) {
+            // Each proxy may report the same problem.
+            let is_listed = of_rule
+                .iter()
+                .any(|other| problem.repeats(other) && problem.doubt == other.doubt);
+            if (problem.severity != Severity::Info || problem.acknowledged.is_some()) && !is_listed {
+                of_rule.push(problem.clone());
+            }
+        }
+
+        let mut of_listener: Vec<Problem> = Vec::new();
+        for problem in listener_layers.iter().flat_map(|layer| &layer.problems) {
+            // An error of the listener that affects the rule is among the rule's problems.
+            let is_relevant = problem.severity == Severity::Warning
+                || (problem.is_error() && rule_layers.is_none())
+                || keeps_clients_out(problem);
+            let is_listed = of_rule
+                .iter()
+                .chain(&of_listener)
+                .any(|other| other.code == problem.code);
+            if is_relevant && !is_listed {
+                of_listener.push(problem.clone());
+            }
+        }
+        Self {
+            of_rule,
+            of_listener,
+            layers: rule_layers.unwrap_or(listener_layers),
         }
     }
 
-    for finding in listener_layers.iter().flat_map(|layer| &layer.findings) {
-        // An error of the listener that affects the rule is among the rule's findings.
-        let is_relevant = finding.severity == Severity::Warning
-            || (finding.severity == Severity::Error && rule_layers.is_none())
-            || keeps_clients_out(finding);
-        let is_listed = listed.iter().any(|other| other.code == finding.code);
-        if is_relevant && !is_listed {
-            listed.push(finding);
-            trace.listener_findings.push(finding.clone());
+    fn unreachable_listener(&self) -> Option<&Problem> {
+        let mut listed = self.of_rule.iter().chain(&self.of_listener);
+        listed.find(|problem| keeps_clients_out(problem))
+    }
+
+    /// `trace` with these problems as its findings.
+    fn add_to(&self, trace: Trace) -> Trace {
+        Trace {
+            findings: self.of_rule.iter().cloned().map(Finding::from).collect(),
+            listener_findings: self.of_listener.iter().cloned().map(Finding::from).collect(),
+            ..trace
         }
     }
-    (trace, rule_layers.unwrap_or(listener_layers))
 }
 
 /// Adds the cause for a request whose redirects don't end.
 pub(crate) fn with_redirect_loop_cause(context: &ExplainContext<'_>, why: &str, trace: Trace) -> Trace {
-    let layers = reported(rule_results(context, &trace).unwrap_or_default());
-    let mut findings = layers.iter().flat_map(|layer| &layer.findings);
-    if let Some(finding) = findings.find(|finding| finding.code == USELESS_REDIRECT.code()) {
-        return with_cause(finding, trace);
+    let layers = rule_results(context, &trace).unwrap_or_default();
+    let mut problems = layers.iter().flat_map(|layer| &layer.problems);
+    if let Some(problem) = problems.find(|problem| problem.code == USELESS_REDIRECT) {
+        return with_cause(problem, trace);
     }
     Trace {
         cause: Some(format!("the redirect loops: {why} ({})", USELESS_REDIRECT.code())),
@@ -349,5 +386,5 @@ fn with_stopped_rule(stopping: &RuleProblem, mut trace: Trace) -> Trace {
     };
     trace.answer.status = status;
     trace.answer.text = text;
-    with_cause(&stopping.problem.clone().into(), trace)
+    with_cause(&stopping.problem, trace)
 }

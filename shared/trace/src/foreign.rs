@@ -4,8 +4,8 @@
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::assumed::ASSUMED_ADDRESS;
-use gateway_findings::catalogue::{FEATURE_NOT_SUPPORTED, USELESS_REDIRECT, has_code};
-use gateway_findings::columns::{FindingTraits, ProblemBasis, RequestEffect};
+use gateway_findings::catalogue::{FEATURE_NOT_SUPPORTED, USELESS_REDIRECT};
+use gateway_findings::columns::{ProblemBasis, RequestEffect};
 use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Finding, LayerName, ReportedObject, Severity, Verdict};
@@ -48,7 +48,7 @@ pub(crate) fn choose(context: &ExplainContext<'_>, ours: Trace, theirs: Trace) -
 fn for_owner(context: &ExplainContext<'_>, owner: &Owner, gateway: &ObjectKey, mut trace: Trace) -> Trace {
     let layers = traced_layers(context, gateway, &trace).unwrap_or_default();
     trace.controller = Some(owner.label.clone());
-    trace.findings = findings(&layers, &trace);
+    let mut problems = problems_of_rule(&layers, &trace);
     remove_envoy_details(context, &mut trace);
     let port_doubt = add_address(context, gateway, &mut trace);
     if let Some((old, new)) = trace
@@ -61,28 +61,26 @@ fn for_owner(context: &ExplainContext<'_>, owner: &Owner, gateway: &ObjectKey, m
         trace.answer.location = Some(new);
     }
     if trace.winner().is_some()
-        && let Some(finding) = refusal(context, &layers)
+        && let Some(problem) = refusal(context, &layers)
     {
         trace.answer = ExpectedResponse::without_status("the Gateway doesn't serve this Route");
         trace.backends.clear();
         trace.sent = None;
-        trace = with_cause(&finding, trace);
-        trace.findings = vec![finding];
+        trace = with_cause(problem, trace);
+        problems = vec![problem.clone()];
     }
 
-    let failure = trace
-        .findings
+    let failure = problems
         .iter()
-        .filter(|finding| !has_code(finding, &[FEATURE_NOT_SUPPORTED]))
-        .find(|finding| {
-            let is_loop = trace.answer.location.is_some() && has_code(finding, &[USELESS_REDIRECT]);
-            is_loop || !FindingTraits::of_code(&finding.code).means(RequestEffect::RuleStillServes)
-        })
-        .cloned();
+        .filter(|problem| problem.code != FEATURE_NOT_SUPPORTED)
+        .find(|problem| {
+            let is_loop = trace.answer.location.is_some() && problem.code == USELESS_REDIRECT;
+            is_loop || !problem.columns().means(RequestEffect::RuleStillServes)
+        });
     let is_failure_confirmed = !trace.succeeds() && layers.iter().any(|layer| layer.verdict == Verdict::No);
-    let mut doubt = why_match_is_unknown(context, owner, gateway, &trace).or(port_doubt);
+    let mut doubt = why_match_is_unknown(context, owner, gateway, &trace, &problems).or(port_doubt);
     match failure {
-        Some(finding) if !trace.succeeds() => trace = with_cause(&finding, trace),
+        Some(problem) if !trace.succeeds() => trace = with_cause(problem, trace),
         _ if is_specified(&trace) => {}
         _ => {
             doubt.get_or_insert_with(|| format!("Gateway API leaves this response to {}", owner.label));
@@ -97,18 +95,19 @@ fn for_owner(context: &ExplainContext<'_>, owner: &Owner, gateway: &ObjectKey, m
         doubt = Some(why_unconfirmed(owner, &layers));
     }
     Trace {
+        findings: problems.into_iter().map(Finding::from).collect(),
         unknown: doubt,
         ..trace
     }
 }
 
 /// Why the controller refuses the whole Route that has these `layers`. A missing grant only breaks its own rule.
-fn refusal(context: &ExplainContext<'_>, layers: &[LayerResult]) -> Option<Finding> {
+fn refusal<'l>(context: &ExplainContext<'_>, layers: &'l [LayerResult]) -> Option<&'l Problem> {
     let attachment = layers.first()?;
     let problem = attachment.problems.first()?;
     let is_refused =
         has_statuses(context) && attachment.verdict == Verdict::No && !problem.columns().rests_on(ProblemBasis::Grant);
-    is_refused.then(|| problem.clone().into())
+    is_refused.then_some(problem)
 }
 
 /// Adds how the client reaches the listener of `gateway`. Returns why it may not.
@@ -225,7 +224,7 @@ fn traced_layers(context: &ExplainContext<'_>, gateway: &ObjectKey, trace: &Trac
 }
 
 /// The errors and warnings of `layers`, without those on other rules than the one that takes the request.
-fn findings(layers: &[LayerResult], trace: &Trace) -> Vec<Finding> {
+fn problems_of_rule(layers: &[LayerResult], trace: &Trace) -> Vec<Problem> {
     let mut problems: Vec<Problem> = layers.iter().flat_map(|layer| layer.problems.clone()).collect();
     problems.retain(|problem| problem.severity != Severity::Info || problem.acknowledged.is_some());
     if let Some(winner) = trace.winner()
@@ -239,7 +238,7 @@ fn findings(layers: &[LayerResult], trace: &Trace) -> Vec<Finding> {
             trace.request.secure && problem.columns().means(RequestEffect::RuleStillServes)
         });
     }
-    problems.into_iter().map(Finding::from).collect()
+    problems
 }
 
 /// Removes the names of Envoy's resources, its filters, and the placeholders of the adopted translation.
@@ -286,6 +285,7 @@ fn why_match_is_unknown(
     owner: &Owner,
     gateway: &ObjectKey,
     trace: &Trace,
+    problems: &[Problem],
 ) -> Option<String> {
     let label = &owner.label;
     if let Some(winner) = trace.winner()
@@ -296,10 +296,9 @@ fn why_match_is_unknown(
     }
 
     if trace.succeeds()
-        && trace
-            .findings
+        && problems
             .iter()
-            .any(|finding| has_code(finding, &[FEATURE_NOT_SUPPORTED]) && finding.acknowledged.is_none())
+            .any(|problem| problem.code == FEATURE_NOT_SUPPORTED && problem.acknowledged.is_none())
     {
         return Some(format!("the rule needs a feature that {label} doesn't list"));
     }

@@ -16,6 +16,7 @@ pub mod backend;
 mod cause;
 mod client;
 mod connection;
+pub mod deciding;
 mod entry_point;
 pub mod filters;
 mod foreign;

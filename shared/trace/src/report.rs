@@ -8,6 +8,7 @@ use gateway_findings::fix::Fix;
 use gateway_findings::report::{API_VERSION, Finding, ReportSource, ReportedObject, Severity, Verdict};
 
 use crate::client::LocalRejection;
+use crate::deciding;
 use crate::request::Request;
 
 /// Where one request goes, and what answers it.
@@ -380,11 +381,6 @@ pub struct Flag {
     pub object: Option<String>,
 }
 
-/// Whether `finding` says that the Gateway's Service doesn't lead to the listener.
-pub(crate) fn keeps_clients_out(finding: &Finding) -> bool {
-    finding.severity == Severity::Error && FindingTraits::of_code(&finding.code).means(RequestEffect::ClientsKeptOut)
-}
-
 impl Trace {
     /// An empty trace of `request`.
     pub fn new(request: &Request) -> Self {
@@ -469,7 +465,10 @@ impl Trace {
     /// The error that keeps all clients from the listener, although the proxies may serve it.
     pub fn unreachable_listener(&self) -> Option<&Finding> {
         let mut findings = self.findings.iter().chain(&self.listener_findings);
-        findings.find(|finding| keeps_clients_out(finding))
+        findings.find(|finding| {
+            finding.severity == Severity::Error
+                && FindingTraits::of_code(&finding.code).means(RequestEffect::ClientsKeptOut)
+        })
     }
 
     /// Whether the listener requires `kind`, and the request lacks it.
@@ -487,14 +486,17 @@ impl Trace {
     /// The findings that neither the cause nor a backend's notes repeat.
     pub fn other_findings(&self) -> impl Iterator<Item = &Finding> {
         let findings = self.findings.iter().chain(&self.listener_findings);
-        findings.filter(move |finding| !self.already_shows(finding))
+        let decided_by = deciding::find(self.cause.as_deref(), &self.fix, findings.clone()).map(|(_, found)| found);
+        findings.filter(move |finding| !self.already_shows(finding, decided_by))
     }
 
-    /// Whether the cause or a backend's notes repeat `finding`.
-    fn already_shows(&self, finding: &Finding) -> bool {
-        if let Some(cause) = &self.cause
-            && (cause.ends_with(&format!("({})", finding.code)) || cause.contains(&finding.cause))
-        {
+    /// Whether the cause, which is that of `decided_by`, or a backend's notes repeat `finding`.
+    fn already_shows(&self, finding: &Finding, decided_by: Option<&Finding>) -> bool {
+        let is_in_cause = match decided_by {
+            Some(decided_by) if decided_by.code == finding.code => decided_by.cause == finding.cause,
+            _ => deciding::quotes(self.cause.as_deref(), &finding.cause),
+        };
+        if is_in_cause {
             return true;
         }
         let mut notes = self.backends.iter().flat_map(|backend| &backend.notes);
@@ -533,5 +535,38 @@ impl Trace {
         } else {
             self.answer.text.clone()
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use gateway_findings::catalogue::NO_SUCH_BACKEND;
+    use gateway_findings::problem::state_doubt;
+
+    use super::*;
+
+    fn missing_port(port: u16) -> Finding {
+        let route = ReportedObject {
+            kind: "HTTPRoute".to_owned(),
+            namespace: "shop".to_owned(),
+            name: "cart".to_owned(),
+            generation: None,
+            origin: None,
+        };
+        NO_SUCH_BACKEND
+            .found(route, format!("Service shop/cart has no port {port}"))
+            .fix(format!("add port {port}"))
+    }
+
+    #[test]
+    fn cause_hides_only_its_own_finding_among_those_with_its_code() {
+        let mut trace = Trace::new(&Request::parse("GET", "h", &[], None).unwrap());
+        trace.cause = Some(deciding::cause_of(&missing_port(80)));
+        trace.fix = missing_port(80).fix;
+        trace.findings = vec![missing_port(8), missing_port(80)];
+        assert_eq!(Vec::from_iter(trace.other_findings()), [&missing_port(8)]);
+
+        state_doubt(&mut trace.findings[1], "a chart wasn't rendered");
+        assert_eq!(Vec::from_iter(trace.other_findings()), [&missing_port(8)]);
     }
 }

@@ -3,7 +3,8 @@
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::login_failure::NOT_REDIRECTED;
 use gateway_findings::catalogue::LISTENER_UNREACHABLE;
-use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::problem::Problem;
+use gateway_findings::report::{ReportedObject, Severity};
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::provenance::source_object;
 use gateway_reports::traffic::problems::problem_for_request;
@@ -19,7 +20,7 @@ use crate::live::access_log::AccessLogEntry;
 use crate::live::flags::{ResponseFlagOrigin, meaning};
 use crate::report::{ExpectedResponse, Flag, LiveResult, LoggedRequest, Rating, Response, Trace};
 
-use crate::{RecentTraffic, cause, trace_one_hop, with_redirects};
+use crate::{RecentTraffic, cause, deciding, trace_one_hop, with_redirects};
 
 pub mod access_log;
 mod address;
@@ -196,15 +197,15 @@ fn is_predicted_filter_reply(predicted: &Trace, details: &str) -> bool {
 
 /// Adds the cause of the first failure that the access log explains, or else of one that the reply itself shows.
 fn with_cause_of_failure(context: &ExplainContext<'_>, mut trace: Trace, results: &[ProbeResult]) -> Trace {
-    if let Some(finding) = results
+    if let Some(problem) = results
         .iter()
-        .find_map(|result| finding_from_log(context, &trace, result))
+        .find_map(|result| problem_from_log(context, &trace, result))
     {
-        let is_known = trace.cause.as_ref().is_some_and(|cause| cause.contains(&finding.cause));
+        let is_known = deciding::quotes(trace.cause.as_deref(), &problem.cause);
         return if is_known {
             trace
         } else {
-            cause::with_cause(&finding, trace)
+            cause::with_cause(&problem, trace)
         };
     }
 
@@ -217,8 +218,8 @@ fn with_cause_of_failure(context: &ExplainContext<'_>, mut trace: Trace, results
     trace
 }
 
-/// The finding that explains the access log entry of `result`, if the request failed at the predicted Route.
-fn finding_from_log(context: &ExplainContext<'_>, trace: &Trace, result: &ProbeResult) -> Option<Finding> {
+/// The problem that explains the access log entry of `result`, if the request failed at the predicted Route.
+fn problem_from_log(context: &ExplainContext<'_>, trace: &Trace, result: &ProbeResult) -> Option<Problem> {
     let Some(Ok(entry)) = &result.log else {
         return None;
     };
@@ -241,12 +242,12 @@ fn finding_from_log(context: &ExplainContext<'_>, trace: &Trace, result: &ProbeR
         return None;
     }
 
-    let mut finding = problem_for_request(&rule, &line)?;
+    let mut problem = problem_for_request(&rule, &line)?;
     if rule.route.kind == RouteKind::Grpc && !trace.request.is_grpc() {
         let fix = "trace a grpc:// or grpcs:// URL: this request isn't a valid gRPC call";
-        finding.fix.insert(0, fix.into());
+        problem.fix.insert(0, fix.into());
     }
-    Some(finding.into())
+    Some(problem)
 }
 
 /// The result of a request in terms of our objects, compared with the prediction `predicted`.

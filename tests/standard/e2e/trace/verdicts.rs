@@ -343,3 +343,23 @@ fn gateway_without_an_address_is_warned_about_and_an_unqueried_proxy_is_unknown(
     );
     assert_eq!(found.rating(), Rating::Unknown, "{found:#?}");
 }
+
+#[test]
+fn rule_with_two_missing_services_names_one_as_the_cause_and_lists_the_other() {
+    let route = live::route("a", "first").replace("port: 80}", "port: 80}, {name: second, port: 80}");
+    let outcome = run_pipeline(&(base_manifests(8080, 1) + &route));
+    let sources = Sources::default();
+    let request = Request::parse("GET", "http://a.test:8080/", &[], None).expect("it is a request");
+    let found = trace(&ExplainContext::new(&outcome, &sources, None), &request, None).expect("there is one Gateway");
+
+    let cause = found.cause.as_deref().unwrap_or_default();
+    assert!(cause.contains("Service n/first"), "{found:#?}");
+    let others: Vec<_> = found
+        .other_findings()
+        .filter(|finding| finding.code == "EGX-2201")
+        .collect();
+    assert!(
+        matches!(others[..], [other] if other.cause.contains("Service n/second")),
+        "{found:#?}"
+    );
+}
