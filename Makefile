@@ -99,26 +99,26 @@ test-root: ## Test, as root, that another user can't open a standalone agent's s
 feature-pairs: ## Test that each field has a sample, and that a seeded sample of feature pairs works ([FEATURE_PAIRS="--seed 2"] [PROXY_PROFILE=Lean])
 	@$(MAKE) --no-print-directory feature-pairs-all PROXY_PROFILE=$(or $(PROXY_PROFILE),Mixed) FEATURE_PAIRS="--sample 120 $(FEATURE_PAIRS)"
 
-feature-pairs-all: .venv/feature-pairs ## Test that all pairs of features work with both Envoy versions ([FEATURE_PAIRS="--only A+B --keep DIR"] [BINARIES=DIR])
+feature-pairs-all: .venv/testing ## Test that all pairs of features work with both Envoy versions ([FEATURE_PAIRS="--only A+B --keep DIR"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
 	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/long/feature-pairs/run.py \
 	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" \
 	  --proxy-profile $(or $(PROXY_PROFILE),Compatible) $(FEATURE_PAIRS)
 
-protections: .venv/feature-pairs ## Test that each protection refuses one client and admits another, in each of its modes ([PROTECTIONS="--only jwt"] [BINARIES=DIR])
+protections: .venv/testing ## Test that each protection refuses one client and admits another, in each of its modes ([PROTECTIONS="--only jwt"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/long/feature-pairs $(PYTHON) tests/long/protections/run_protections.py \
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/long/protections/run_protections.py \
 	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" $(PROTECTIONS)
 
-edits: .venv/feature-pairs ## Test that one version handles each request and that no neighbor is drained, in 1,000 edits under traffic ([EDITS="--seed 2 --upgrade-from DIR"] [BINARIES=DIR])
+edits: .venv/testing ## Test that one version handles each request and that no neighbor is drained, in 1,000 edits under traffic ([EDITS="--seed 2 --upgrade-from DIR"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/long/feature-pairs $(PYTHON) tests/long/edits/run_edits.py \
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/long/edits/run_edits.py \
 	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(EDITS)
 	@$(if $(EDITS),,$(MAKE) --no-print-directory edits-mistakes)
 
-edits-mistakes: .venv/feature-pairs ## Test that an object that Envoy rejects affects no other Route, in 500 rounds; `make edits` without EDITS runs it too ([MISTAKES="--seed 2"] [BINARIES=DIR])
+edits-mistakes: .venv/testing ## Test that an object that Envoy rejects affects no other Route, in 500 rounds; `make edits` without EDITS runs it too ([MISTAKES="--seed 2"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && PYTHONPATH=tests/long/feature-pairs $(PYTHON) tests/long/edits/run_mistakes.py \
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/long/edits/run_mistakes.py \
 	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(MISTAKES)
 
 edits-sample: ## Test 60 of those edits, over both profiles, Envoy versions and filter layouts, a pair that once crashed Envoy, and 16 rounds of mistakes
@@ -126,24 +126,24 @@ edits-sample: ## Test 60 of those edits, over both profiles, Envoy versions and 
 	@$(MAKE) --no-print-directory edits EDITS="--only 9 30 --drain 1 --rate 300"
 	@$(MAKE) --no-print-directory edits-mistakes MISTAKES="--count 16 --per-batch 4 --jobs 4 --rate 50 --limit 60 $(MISTAKES)"
 
-ingress-nginx: .venv/feature-pairs ## Test converted Ingresses against the recorded responses of the real ingress-nginx ([INGRESS_NGINX="--only cors --verbose"] [BINARIES=DIR])
+ingress-nginx: .venv/testing ## Test converted Ingresses against the recorded responses of the real ingress-nginx ([INGRESS_NGINX="--only cors --verbose"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
 	@envoy=$$(hack/tools.py get envoy) && $(PYTHON) tests/long/ingress-nginx/compare.py \
 	  --bin "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" $(INGRESS_NGINX)
 
-RUN_LIMITS = envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/limits/run_limits.py --envoy "$$envoy"
-limits: .venv/feature-pairs ## Test that the agent stays below 1 GiB with the largest objects ([LIMITS="--case lua"] [BINARIES=DIR])
+RUN_LIMITS = envoy=$$(hack/tools.py get envoy) && hack/isolate.sh $(PYTHON) tests/long/limits/run_limits.py --envoy "$$envoy"
+limits: .venv/testing ## Test that the agent stays below 1 GiB with the largest objects ([LIMITS="--case lua"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
 	@$(RUN_LIMITS) --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" $(LIMITS)
 
 PAGING_RUNS := $(addprefix paging-at-,$(or $(RATES),150 1000))
 .PHONY: $(PAGING_RUNS)
-paging: .venv/feature-pairs $(if $(BINARIES),,build) ## Test alerts, status, gates and counts for 300 Routes with Envoy and Prometheus, in half an hour ([RATES="150 1000"] [PAGING="--seed 2"] [BINARIES=DIR])
+paging: .venv/testing $(if $(BINARIES),,build) ## Test alerts, status, gates and counts for 300 Routes with Envoy and Prometheus, in half an hour ([RATES="150 1000"] [PAGING="--seed 2"] [BINARIES=DIR])
 	@$(MAKE) --no-print-directory --jobs --keep-going $(PAGING_RUNS)
 
 $(PAGING_RUNS): paging-at-%:
 	@envoy=$$(hack/tools.py get envoy) && prometheus=$$(hack/tools.py get prometheus) && \
-	PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/paging/run_paging.py --rate $* --evidence $(TARGET)/paging \
+	hack/isolate.sh $(PYTHON) tests/long/paging/run_paging.py --rate $* --evidence $(TARGET)/paging \
 	  --binaries "$(or $(BINARIES),$(TARGET)/release)" --envoy "$$envoy" --prometheus "$$prometheus" $(PAGING)
 
 paging-day: ## Test for false and missed alarms in a simulated day of traffic on 1,000 Routes ([PAGING_DAY="--seed 2 --hours 24 --access-log FILE"])
@@ -205,11 +205,11 @@ test-ipv6: ## Test install, traffic and explain in local IPv6-only and dual-stac
 migration-peer:
 	@test -n "$(PEER_CHART)" -a -n "$(PEER_IMAGE)" || { echo "error: Envoy Gateway is not in the repository; pass its chart and image as PEER_CHART=CHART PEER_IMAGE=IMAGE (see tests/long/migration/README.md)" >&2; exit 1; }
 
-test-migration: migration-peer .venv/migration ## Test the migration of a real Envoy Gateway to the agent and back, under traffic (PEER_CHART=CHART PEER_IMAGE=IMAGE [BINARIES=DIR])
+test-migration: migration-peer .venv/testing ## Test the migration of a real Envoy Gateway to the agent and back, under traffic (PEER_CHART=CHART PEER_IMAGE=IMAGE [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
 	hack/test-migration.sh "$(PEER_CHART)" "$(PEER_IMAGE)" "$(or $(BINARIES),$(TARGET)/debug)"
 
-chaos: $(if $(BINARIES),,build) ## Test injected faults under counted traffic in a local cluster, with the release binaries ([CHAOS="--seed 2 --minutes 60"] [BINARIES=DIR])
+chaos: .venv/testing $(if $(BINARIES),,build) ## Test injected faults under counted traffic in a local cluster, with the release binaries ([CHAOS="--seed 2 --minutes 60"] [BINARIES=DIR])
 	hack/chaos.sh "$(or $(BINARIES),$(TARGET)/release)" $(CHAOS)
 
 conformance: ## Run the Gateway API conformance tests ([PROFILES=…] [TESTS=…] [FEATURES=all] [PROXY_PROFILE=Lean], see docs/reference/conformance.md)
@@ -218,7 +218,7 @@ conformance: ## Run the Gateway API conformance tests ([PROFILES=…] [TESTS=…
 ##@ Tests of a release
 .PHONY: released-api test-release test-krew test-arm64 check-platforms test-docs
 
-RELEASED_COMMIT ?= 0af0fcf1d776c26b769f2808c403adf8b9188bc1
+RELEASED_COMMIT ?= 2005699eeda743bade4afdd7a0e5a1048c0e1bcd
 released-api: ## Test that gateway-shared keeps the API of the released commit ([RELEASED_COMMIT=REVISION])
 	python3 hack/test_released_api.py
 	hack/released_api.py gateway-shared $(RELEASED_COMMIT)
@@ -258,16 +258,16 @@ bench: bench-programs ## Measure translation, queries, the request log, many pro
 bench-cluster: ## Measure any control plane that is installed in a cluster on this machine (CLASS=NAME PROCESS=NAME [ROUTES=5000])
 	hack/cluster.sh exec tests/support/cluster-tools/bench $(CLASS:%=--class %) $(PROCESS:%=--process %) --routes $(or $(ROUTES),5000) --parallel 3 --changes 15
 
-bench-edits: .venv/feature-pairs $(if $(BINARIES),,build) ## Measure how long three kinds of edits take to be served, and the memory ([ROUTES=5000] [BINARIES=DIR])
-	@envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/edits/time_edits.py \
+bench-edits: .venv/testing $(if $(BINARIES),,build) ## Measure how long three kinds of edits take to be served, and the memory ([ROUTES=5000] [BINARIES=DIR])
+	@envoy=$$(hack/tools.py get envoy) && hack/isolate.sh $(PYTHON) tests/long/edits/time_edits.py \
 	  --agent "$(or $(BINARIES),$(TARGET)/release)/gateway-agent" --envoy "$$envoy" $(ROUTES:%=--routes %)
 
-bench-limits: .venv/feature-pairs $(if $(BINARIES),,build) ## Measure how long a neighbor's change takes beside the largest objects ([ROUTES=1000] [BINARIES=DIR])
+bench-limits: .venv/testing $(if $(BINARIES),,build) ## Measure how long a neighbor's change takes beside the largest objects ([ROUTES=1000] [BINARIES=DIR])
 	@$(RUN_LIMITS) --agent "$(or $(BINARIES),$(TARGET)/release)/gateway-agent" --routes $(or $(ROUTES),1000) --changes 7 $(LIMITS)
 
-bench-slots: .venv/feature-pairs ## Count Envoy's instructions for a request without and with filter slots; needs Valgrind ([BINARIES=DIR])
+bench-slots: .venv/testing ## Count Envoy's instructions for a request without and with filter slots; needs Valgrind ([BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
-	@envoy=$$(hack/tools.py get envoy) && PYTHONPATH=tests/long/feature-pairs hack/isolate.sh $(PYTHON) tests/long/edits/bench_slots.py \
+	@envoy=$$(hack/tools.py get envoy) && hack/isolate.sh $(PYTHON) tests/long/edits/bench_slots.py \
 	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy"
 
 ##@ Parts of `make lint`
@@ -277,10 +277,10 @@ bench-slots: .venv/feature-pairs ## Count Envoy's instructions for a request wit
 UNLINTED := .ci/run tests/support/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh \
 	image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
 SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* examples/recipes/* hack/* hack/*/* tests/support/cluster-tools/* tests/support/cluster-tools/*/*))
-LINT_PYTHON := tests/long/chaos tests/support/cluster-tools/cluster tests/support/cluster-tools/bench tests/support/cluster-tools/bench-table tests/support/cluster-tools/bench-together tests/long/limits tests/long/migration tests/long/paging tests/long/edits tests/long/feature-pairs tests/long/protections tests/long/ingress-nginx tests/long/golden tests/long/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
+LINT_PYTHON := tests/support/python tests/long/chaos tests/support/cluster-tools/cluster tests/support/cluster-tools/bench tests/support/cluster-tools/bench-table tests/support/cluster-tools/bench-together tests/long/limits tests/long/migration tests/long/paging tests/long/edits tests/long/feature-pairs tests/long/protections tests/long/ingress-nginx tests/long/golden tests/long/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
 LINT_SHELL := $(wildcard tests/long/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
 
-lint-scripts: .venv/linters .venv/manual .venv/releasing .venv/feature-pairs ## Lint the scripts with ruff, mypy and shellcheck
+lint-scripts: .venv/linters .venv/manual .venv/releasing .venv/testing ## Lint the scripts with ruff, mypy and shellcheck
 	.venv/bin/ruff format --check $(LINT_PYTHON)
 	.venv/bin/ruff check $(LINT_PYTHON)
 	.venv/bin/mypy $(LINT_PYTHON)
@@ -312,17 +312,18 @@ UNOPTIMIZED := prost-reflect prost-types regex-automata
 protos: ## Test that the generated protobuf code matches the .proto files
 	cargo test --locked $(CARGO_FLAGS) $(UNOPTIMIZED:%=--config profile.dev.package.%.opt-level=0) -p gateway-proto --features generator --test generated
 
-# The Python environments.
+# The Python environment. Several make processes can run at once, so each takes a lock, and then checks its target again.
+LOCKED := $(if $(shell command -v flock),flock Makefile) sh -ec
+PIP_INSTALL := $(PYTHON) -m pip install --quiet --disable-pip-version-check
 .venv/linters: hack/lint-requirements.txt
 .venv/releasing: hack/releasing/requirements.txt
 .venv/cross: hack/releasing/cross-requirements.txt
-.venv/feature-pairs: tests/long/feature-pairs/requirements.txt
-.venv/migration: tests/long/migration/requirements.txt
 .venv/manual: hack/manual/requirements.txt
-.venv/manual .venv/migration .venv/linters .venv/releasing .venv/cross .venv/feature-pairs: | $(PYTHON)
-	$(PYTHON) -m pip install --quiet --disable-pip-version-check -r $^
-	touch $@
+.venv/manual .venv/linters .venv/releasing .venv/cross: | $(PYTHON)
+	$(LOCKED) '[ $@ -nt $^ ] || $(PIP_INSTALL) -r $^; touch $@'
+
+.venv/testing: tests/support/python/pyproject.toml | $(PYTHON)
+	$(LOCKED) '[ $@ -nt $< ] || $(PIP_INSTALL) --editable $(<D); touch $@'
 
 $(PYTHON):
-	python3 -m venv .venv
-	$(PYTHON) -m pip install --quiet --disable-pip-version-check pyyaml
+	$(LOCKED) '[ -e $@ ] || python3 -m venv .venv; $(PIP_INSTALL) pyyaml'

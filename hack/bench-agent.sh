@@ -28,7 +28,8 @@ esac
 class=bench
 arguments=(--class "$class" --process gateway-agent --label "$label" --routes "1000,5000,20000" --parallel 3 "$@")
 # Rejects bad arguments before the cluster starts.
-PYTHONPATH=tests/support/cluster-tools python3 -c 'from benchmark.arguments import parse; parse()' "${arguments[@]}"
+python3 -c 'import sys; sys.path[0] = "tests/support/cluster-tools"; from benchmark.arguments import parse; parse()' \
+  "${arguments[@]}"
 
 release=$(readlink -m "${CARGO_TARGET_DIR:-target}/release")
 for binary in gateway-agent kubectl-gateway; do

@@ -35,5 +35,5 @@ hack/cluster.sh images
 strip -o "$stripped" "$binaries/gateway-agent" 2>/dev/null || cp "$binaries/gateway-agent" "$stripped"
 hack/cluster.sh agent "$stripped"
 crds=$(hack/cluster.sh definitions)
-hack/cluster.sh exec python3 -B tests/long/chaos/run_chaos.py \
+hack/cluster.sh exec .venv/bin/python -B tests/long/chaos/run_chaos.py \
   --binaries "$binaries" --state "$state" --image "$AGENT_IMAGE" --crds "$crds" "$@"

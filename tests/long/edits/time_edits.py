@@ -2,8 +2,6 @@
 
 import argparse
 import asyncio
-import contextlib
-import json
 import os
 import statistics
 import subprocess
@@ -11,12 +9,13 @@ import tempfile
 import time
 from pathlib import Path
 
-from pairs.agent import running
-from pairs.cases import Profile
-from pairs.data import Json
+from gateway_testing.agent import Profile, running
+from gateway_testing.data import Json
+from gateway_testing.manifests import GATEWAY_API, complete, gateway, versioned_route, write
+from gateway_testing.net import server
+from gateway_testing.net.message import Message, request
+from gateway_testing.traffic import until_response
 
-GATEWAY_API = "gateway.networking.k8s.io"
-EXTENSIONS = "gateway.envoyproxy.io"
 GATEWAY_PORT = 20080
 BACKEND_PORTS = (20081, 20082)
 TIMEOUT_SECONDS = 300
@@ -24,60 +23,29 @@ TIMEOUT_SECONDS = 300
 PAUSE_SECONDS = 2
 
 
-def manifest(group: str, kind: str, name: str, spec: Json) -> Json:
-    version = "v1" if group == GATEWAY_API else "v1alpha1"
-    return {"apiVersion": f"{group}/{version}", "kind": kind, "metadata": {"name": name}, "spec": spec}
-
-
 def route(name: str, backend: int, version: int) -> Json:
-    header = {"set": [{"name": "x-version", "value": str(version)}]}
-    rule = {
-        "filters": [{"type": "ResponseHeaderModifier", "responseHeaderModifier": header}],
-        "backendRefs": [{"group": EXTENSIONS, "kind": "Backend", "name": f"port-{backend}"}],
-    }
-    spec = {"parentRefs": [{"name": "edge"}], "hostnames": [f"{name}.example.com"], "rules": [rule]}
-    return manifest(GATEWAY_API, "HTTPRoute", name, spec)
+    return versioned_route(name, f"port-{backend}", version)
 
 
 def unchanged_objects(routes: int) -> list[Json]:
-    listener = {"name": "http", "protocol": "HTTP", "port": GATEWAY_PORT}
-    objects = [
-        manifest(GATEWAY_API, "GatewayClass", "ours", {"controllerName": f"{EXTENSIONS}/gatewayclass-controller"}),
-        manifest(GATEWAY_API, "Gateway", "edge", {"gatewayClassName": "ours", "listeners": [listener]}),
-    ]
+    objects = gateway(GATEWAY_PORT)
     for port in BACKEND_PORTS:
         endpoint = {"ip": {"address": "127.0.0.1", "port": port}}
-        objects.append(manifest(EXTENSIONS, "Backend", f"port-{port}", {"endpoints": [endpoint]}))
+        objects.append(complete({"kind": "Backend", "name": f"port-{port}", "spec": {"endpoints": [endpoint]}}))
     return objects + [route(f"route-{number}", BACKEND_PORTS[0], 0) for number in range(1, routes)]
-
-
-def write(folder: Path, name: str, objects: list[Json]) -> None:
-    draft = folder / name
-    draft.write_text("\n---\n".join(json.dumps(item) for item in objects))
-    draft.rename(folder / "objects" / name)
-
-
-async def respond(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    port = writer.get_extra_info("sockname")[1]
-    with contextlib.closing(writer), contextlib.suppress(asyncio.IncompleteReadError, ConnectionError):
-        while await reader.readuntil(b"\r\n\r\n"):
-            writer.write(b"HTTP/1.1 200 OK\r\nx-backend: %d\r\ncontent-length: 0\r\n\r\n" % port)
 
 
 async def edit(folder: Path, backend: int, version: int, *others: Json) -> float:
     """Changes one route, and returns the milliseconds until a response shows that."""
+
+    def is_edited(reply: Message) -> bool:
+        return reply.get("x-backend") == str(backend) and reply.get("x-version") == str(version)
+
     await asyncio.sleep(PAUSE_SECONDS)
     started = time.monotonic()
-    write(folder, "edited.yaml", [route("edited", backend, version), *others])
-    while time.monotonic() < started + TIMEOUT_SECONDS:
-        reader, writer = await asyncio.open_connection("127.0.0.1", GATEWAY_PORT)
-        writer.write(b"GET / HTTP/1.1\r\nhost: edited.example.com\r\nconnection: close\r\n\r\n")
-        lines = (await reader.read()).decode().splitlines()
-        writer.close()
-        if f"x-backend: {backend}" in lines and f"x-version: {version}" in lines:
-            return (time.monotonic() - started) * 1000
-        await asyncio.sleep(0.005)
-    raise TimeoutError(f"the edit was not served within {TIMEOUT_SECONDS} s")
+    write(folder, "edited", [route("edited", backend, version), *others])
+    await until_response(GATEWAY_PORT, request("edited.example.com"), is_edited, TIMEOUT_SECONDS, pause=0.005)
+    return (time.monotonic() - started) * 1000
 
 
 def resident_mib(parent: int) -> float:
@@ -91,10 +59,9 @@ def resident_mib(parent: int) -> float:
 
 
 async def measure(agent: Path, envoy: Path, folder: Path, routes: int) -> None:
-    (folder / "objects").mkdir()
-    write(folder, "unchanged.yaml", unchanged_objects(routes))
-    write(folder, "edited.yaml", [route("edited", BACKEND_PORTS[0], 0)])
-    servers = [await asyncio.start_server(respond, "127.0.0.1", port) for port in BACKEND_PORTS]
+    write(folder, "unchanged", unchanged_objects(routes))
+    write(folder, "edited", [route("edited", BACKEND_PORTS[0], 0)])
+    servers = [await server.start_fixed(port, {"x-backend": str(port)}) for port in BACKEND_PORTS]
     async with running(agent, envoy, folder, Profile.COMPATIBLE) as api:
         await api.until_loaded()
         switches = [await edit(folder, BACKEND_PORTS[turn % 2], 0) for turn in range(1, 11)]
@@ -105,11 +72,11 @@ async def measure(agent: Path, envoy: Path, folder: Path, routes: int) -> None:
 
         target = {"group": GATEWAY_API, "kind": "Gateway", "name": "edge"}
         spec = {"targetRefs": [target], "circuitBreaker": {"maxConnections": 500}}
-        policy = manifest(EXTENSIONS, "BackendTrafficPolicy", "all", spec)
+        policy = complete({"kind": "BackendTrafficPolicy", "name": "all", "spec": spec})
         print(f"a circuit breaker for all routes: {await edit(folder, BACKEND_PORTS[0], 0, policy):.0f} ms")
         print(f"memory just after it: {resident_mib(os.getpid()):.0f} MiB")
-    for server in servers:
-        server.close()
+    for each in servers:
+        each.close()
 
 
 def main() -> None:

@@ -5,14 +5,13 @@ import json
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from pairs.data import Json
+from gateway_testing.data import Json
+from gateway_testing.manifests import ENVOY_GATEWAY, GATEWAY_API
 
-GATEWAY_API = "gateway.networking.k8s.io"
-EXTENSIONS = "gateway.envoyproxy.io"
-BACKEND = {"group": EXTENSIONS, "kind": "Backend", "name": "web"}
+BACKEND = {"group": ENVOY_GATEWAY, "kind": "Backend", "name": "web"}
 CONFIG_MAP = {"group": "", "kind": "ConfigMap", "name": "large"}
 FROM_CONFIG_MAP = {"type": "ValueRef", "valueRef": CONFIG_MAP}
-FILTER = {"type": "ExtensionRef", "extensionRef": {"group": EXTENSIONS, "kind": "HTTPRouteFilter", "name": "large"}}
+FILTER = {"type": "ExtensionRef", "extensionRef": {"group": ENVOY_GATEWAY, "kind": "HTTPRouteFilter", "name": "large"}}
 LARGE = 900 << 10
 COSTLY_REGEX = "/[a-z0-9_-]{1,1000}" * 20
 
@@ -55,12 +54,12 @@ def route(rule: Json, match: Callable[[str], Json] = prefix, matches: int = 8, n
 
 def page(size: int) -> list[Json]:
     spec = {"directResponse": {"statusCode": 503, "body": FROM_CONFIG_MAP}}
-    return [data("ConfigMap", {"response.body": "x" * size}), manifest(EXTENSIONS, "HTTPRouteFilter", "large", spec)]
+    return [data("ConfigMap", {"response.body": "x" * size}), manifest(ENVOY_GATEWAY, "HTTPRouteFilter", "large", spec)]
 
 
 def with_policy(kind: str, spec: Json, *others: Json) -> Case:
     selectors = {"targetSelectors": [{"group": GATEWAY_API, "kind": "HTTPRoute", "matchLabels": {}}]}
-    return Case([route({"backendRefs": [BACKEND]}), manifest(EXTENSIONS, kind, "large", selectors | spec), *others])
+    return Case([route({"backendRefs": [BACKEND]}), manifest(ENVOY_GATEWAY, kind, "large", selectors | spec), *others])
 
 
 def headers(count: int, size: int) -> list[Json]:
@@ -73,9 +72,9 @@ def modifier(count: int) -> Json:
 
 def route_cases() -> dict[str, Case]:
     annotated = route({"backendRefs": [BACKEND]})
-    annotated["metadata"]["annotations"] = {f"{EXTENSIONS}/note": "x" * (250 << 10)}
+    annotated["metadata"]["annotations"] = {f"{ENVOY_GATEWAY}/note": "x" * (250 << 10)}
     origins = [f"https://*.{index}.{'a' * 200}.com" for index in range(64)]
-    cookies = manifest(EXTENSIONS, "HTTPRouteFilter", "large", {"matches": [{"cookies": headers(16, 4096)}] * 8})
+    cookies = manifest(ENVOY_GATEWAY, "HTTPRouteFilter", "large", {"matches": [{"cookies": headers(16, 4096)}] * 8})
     grpc = route({}, lambda _: {"headers": [{"name": "x", **regex(COSTLY_REGEX)}, *headers(1, 4096)]})
     return {
         "direct-response": Case([*page(LARGE), route({"filters": [FILTER]}, matches=1)]),

@@ -6,7 +6,6 @@ It prints how long the change of a neighbor's Route takes, without and with the 
 
 import argparse
 import asyncio
-import contextlib
 import json
 import os
 import signal
@@ -17,10 +16,13 @@ import tempfile
 import time
 from pathlib import Path
 
-from largest_objects import BACKEND, EXTENSIONS, GATEWAY_API, Case, cases, manifest
-from pairs.agent import Api, running
-from pairs.cases import Profile
-from pairs.data import Json
+from gateway_testing.agent import Api, Profile, running
+from gateway_testing.data import Json
+from gateway_testing.manifests import ENVOY_GATEWAY, gateway, versioned_route, write
+from gateway_testing.net import server
+from gateway_testing.net.message import request
+from gateway_testing.traffic import until_response
+from largest_objects import Case, cases, manifest
 
 MEMORY_LIMIT_MIB = 1024
 GATEWAY_PORT = 20080
@@ -31,51 +33,18 @@ PAUSE_SECONDS = 2
 LIMIT_ANNOTATION = "kubectl-gateway.io/max-"
 
 
-def neighbor(name: str, version: int) -> Json:
-    header = {"set": [{"name": "x-version", "value": str(version)}]}
-    rule = {"filters": [{"type": "ResponseHeaderModifier", "responseHeaderModifier": header}], "backendRefs": [BACKEND]}
-    spec = {"parentRefs": [{"name": "edge"}], "hostnames": [f"{name}.example.com"], "rules": [rule]}
-    return manifest(GATEWAY_API, "HTTPRoute", name, spec, "default")
-
-
 def shared_objects(routes: int) -> list[Json]:
-    listener = {
-        "name": "http",
-        "protocol": "HTTP",
-        "port": GATEWAY_PORT,
-        "allowedRoutes": {"namespaces": {"from": "All"}},
-    }
     backend = {"endpoints": [{"ip": {"address": "127.0.0.1", "port": BACKEND_PORT}}]}
     return [
-        manifest(GATEWAY_API, "GatewayClass", "ours", {"controllerName": f"{EXTENSIONS}/gatewayclass-controller"}, ""),
-        manifest(GATEWAY_API, "Gateway", "edge", {"gatewayClassName": "ours", "listeners": [listener]}, "default"),
-        *(manifest(EXTENSIONS, "Backend", "web", backend, namespace) for namespace in ("default", "team")),
-        *(neighbor(f"route-{number}", 0) for number in range(routes)),
+        *gateway(GATEWAY_PORT, allowedRoutes={"namespaces": {"from": "All"}}),
+        *(manifest(ENVOY_GATEWAY, "Backend", "web", backend, namespace) for namespace in ("default", "team")),
+        *(versioned_route(f"route-{number}", "web", 0) for number in range(routes)),
     ]
 
 
-def write(folder: Path, name: str, objects: list[Json]) -> None:
-    draft = folder / name
-    draft.write_text("\n---\n".join(json.dumps(item) for item in objects))
-    draft.rename(folder / "objects" / name)
-
-
-async def respond(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    with contextlib.closing(writer), contextlib.suppress(asyncio.IncompleteReadError, ConnectionError):
-        while await reader.readuntil(b"\r\n\r\n"):
-            writer.write(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
-
-
-async def until_response_has(host: str, line: str) -> None:
-    deadline = time.monotonic() + TIMEOUT_SECONDS
-    while time.monotonic() < deadline:
-        reader, writer = await asyncio.open_connection("127.0.0.1", GATEWAY_PORT)
-        with contextlib.closing(writer):
-            writer.write(f"GET /r0m0/a HTTP/1.1\r\nhost: {host}\r\nconnection: close\r\n\r\n".encode())
-            if line in (await reader.read()).decode().splitlines():
-                return
-        await asyncio.sleep(0.01)
-    raise TimeoutError(f"no response of {host} had {line!r}")
+async def until_response_has(host: str, header: str, value: int) -> None:
+    sent = request(host, "/r0m0/a")
+    await until_response(GATEWAY_PORT, sent, lambda reply: reply.get(header) == str(value), TIMEOUT_SECONDS, pause=0.01)
 
 
 async def change_neighbor(folder: Path, changes: int) -> float:
@@ -84,8 +53,8 @@ async def change_neighbor(folder: Path, changes: int) -> float:
     for _ in range(changes):
         await asyncio.sleep(PAUSE_SECONDS if changes > 1 else 0)
         started = time.monotonic_ns()
-        write(folder, "edited.yaml", [neighbor("edited", started)])
-        await until_response_has("edited.example.com", f"x-version: {started}")
+        write(folder, "edited", [versioned_route("edited", "web", started)])
+        await until_response_has("edited.example.com", "x-version", started)
         times.append((time.monotonic_ns() - started) / 1e6)
     return statistics.median(times)
 
@@ -125,9 +94,8 @@ async def preview_with_higher_limits(api: Api, case: Case) -> None:
 
 
 async def run_case(arguments: argparse.Namespace, folder: Path, name: str, case: Case) -> None:
-    (folder / "objects").mkdir()
-    write(folder, "shared.yaml", shared_objects(arguments.routes))
-    write(folder, "edited.yaml", [neighbor("edited", 0)])
+    write(folder, "shared", shared_objects(arguments.routes))
+    write(folder, "edited", [versioned_route("edited", "web", 0)])
     async with running(arguments.agent.resolve(), arguments.envoy.resolve(), folder, Profile.COMPATIBLE) as api:
         pid = int(subprocess.check_output(["pgrep", "--oldest", "--parent", str(os.getpid())]))
         killer = asyncio.create_task(kill_at_memory_limit(pid))
@@ -137,8 +105,8 @@ async def run_case(arguments: argparse.Namespace, folder: Path, name: str, case:
         await expect_in_preview(api, case.objects, LIMIT_ANNOTATION)
         if name == "many-pages":
             await preview_with_higher_limits(api, case)
-        write(folder, "team.yaml", case.objects)
-        await until_response_has(case.closed_host, "HTTP/1.1 500 Internal Server Error")
+        write(folder, "team", case.objects)
+        await until_response_has(case.closed_host, ":status", 500)
         beside = await change_neighbor(folder, arguments.changes)
 
         killer.cancel()
@@ -149,12 +117,12 @@ async def run_case(arguments: argparse.Namespace, folder: Path, name: str, case:
 
 
 async def run(arguments: argparse.Namespace, selected: dict[str, Case]) -> None:
-    server = await asyncio.start_server(respond, "127.0.0.1", BACKEND_PORT)
+    backend = await server.start_fixed(BACKEND_PORT)
     print(f"{'case':24}{'peak':>10}{'usual':>10}{'beside':>10}{'ratio':>7}")
     for name, case in selected.items():
         with tempfile.TemporaryDirectory() as folder:
             await run_case(arguments, Path(folder), name, case)
-    server.close()
+    backend.close()
 
 
 def main() -> None:

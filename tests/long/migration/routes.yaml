@@ -50,7 +50,7 @@ spec:
   jwt:
     providers:
     - name: shop
-      localJWKS: {type: Inline, inline: '{"keys": [{"kty": "oct", "alg": "HS256", "k": "$JWT_KEY"}]}'}
+      localJWKS: {type: Inline, inline: '$JWKS'}
   authorization:
     defaultAction: Deny
     rules: [{action: Allow, principal: {jwt: {provider: shop, claims: [{name: sub, values: [customer]}]}}}]

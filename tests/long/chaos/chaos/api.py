@@ -7,10 +7,15 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from .http1 import Connection, read_lines
+from gateway_testing.net import http1
+from gateway_testing.net.connection import Connection
+from gateway_testing.net.message import Message, request
+from gateway_testing.net.stream import Stream
+
 from .running import Aborted
 
 Object = dict[str, Any]
+REQUEST_SECONDS = 90
 
 
 def collection(version: str, kind: str, namespace: str | None = None) -> str:
@@ -24,6 +29,15 @@ def path_of(item: Object) -> str:
     return f"{collection(item['apiVersion'], item['kind'], meta.get('namespace'))}/{meta['name']}"
 
 
+async def read_lines(stream: Stream, watch: Message) -> AsyncIterator[bytes]:
+    """Yields the body of a watch in parts that each hold one or more whole lines."""
+    rest = b""
+    async for part in http1.read_parts(stream, watch):
+        lines, newline, rest = (rest + part).rpartition(b"\n")
+        if newline:
+            yield lines + newline
+
+
 class Api:
     def __init__(self, state: Path) -> None:
         """`state` is the directory of the local cluster."""
@@ -31,25 +45,27 @@ class Api:
         server = urlsplit(config["clusters"][0]["cluster"]["server"])
         self.address, self.port = server.hostname or "", server.port or 443
         self.tls = ssl.create_default_context(cafile=state / "pki/ca.crt")
-        self.headers = {"host": server.netloc, "authorization": f"Bearer {config['users'][0]['user']['token']}"}
+        self.host = server.netloc
+        self.headers = {"authorization": f"Bearer {config['users'][0]['user']['token']}"}
         self.idle: list[Connection] = []
 
     def connection(self) -> Connection:
-        return Connection(self.address, self.port, self.tls)
+        return Connection(self.address, self.port, REQUEST_SECONDS, self.tls)
 
     async def request(self, method: str, path: str, body: Object | None = None, media: str = "json") -> Object:
         """Returns an empty object if the object to read or delete does not exist."""
-        # The API server closes a connection that is idle for 90 s.
-        self.idle = [idle for idle in self.idle if idle.streams and not idle.streams[0].at_eof()]
         connection = self.idle.pop() if self.idle else self.connection()
+        # The API server closes a connection that is idle for 90 s.
+        connection.close_if_ended()
         headers = {**self.headers, "content-type": f"application/{media}"}
-        head, content = await connection.request(method, path, headers, json.dumps(body).encode() if body else b"", 90)
+        content = json.dumps(body).encode() if body else b""
+        reply = await connection.exchange(request(self.host, path, headers, method, content))
         self.idle.append(connection)
-        if head.status == 404 and method in ("GET", "DELETE"):
+        if reply.status == 404 and method in ("GET", "DELETE"):
             return {}
-        if head.status >= 300:
-            raise Aborted(f"{method} {path}: {head.status} {content.decode()}")
-        decoded: Object = json.loads(content)
+        if reply.status >= 300:
+            raise Aborted(f"{method} {path}: {reply.status} {reply.body.decode()}")
+        decoded: Object = json.loads(reply.body)
         return decoded
 
     async def get(self, path: str) -> Object:
@@ -69,8 +85,11 @@ class Api:
     async def watch(self, path: str, version: str) -> AsyncIterator[Object]:
         connection = self.connection()
         try:
-            head, reader = await connection.send("GET", f"{path}?watch=true&resourceVersion={version}", self.headers)
-            async for lines in read_lines(reader, head):
+            stream = await connection.open()
+            http1.write_request(
+                stream, request(self.host, f"{path}?watch=true&resourceVersion={version}", self.headers)
+            )
+            async for lines in read_lines(stream, await http1.read_response_head(stream)):
                 for line in lines.splitlines():
                     yield json.loads(line)
         finally:

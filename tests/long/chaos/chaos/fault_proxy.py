@@ -9,8 +9,13 @@ import ssl
 from dataclasses import dataclass
 from pathlib import Path
 
-from .api import Api
-from .http1 import BROKEN, LAST_CHUNK, Connection, Head, chunk, framed, read_body, read_head, read_lines
+from gateway_testing.net import http1
+from gateway_testing.net.connection import BROKEN, Connection
+from gateway_testing.net.http1 import LAST_CHUNK, chunk
+from gateway_testing.net.message import Message, response
+from gateway_testing.net.stream import Stream
+
+from .api import Api, read_lines
 
 
 class Mode(enum.Enum):
@@ -38,13 +43,13 @@ def failure(code: int, reason: str) -> dict[str, object]:
 class Client:
     """One connection from an agent."""
 
-    writer: asyncio.StreamWriter
+    stream: Stream
     upstream: Connection
     watching: bool = False
 
     def reset(self) -> None:
         self.watching = False
-        self.writer.transport.abort()
+        self.stream.abort()
         self.upstream.close()
 
 
@@ -85,7 +90,7 @@ class FaultProxy:
     def cut_watches(self, share: float) -> None:
         """Resets this share of the watches, in the middle of an event."""
         for client in self.watches(share):
-            client.writer.write(chunk(b'{"type":"MODIFIED","object":{"kind":'))
+            client.stream.write(chunk(b'{"type":"MODIFIED","object":{"kind":'))
             client.reset()
 
     def expire_watches(self) -> None:
@@ -93,26 +98,23 @@ class FaultProxy:
         event = json.dumps({"type": "ERROR", "object": failure(410, "Expired")}).encode() + b"\n"
         for client in self.watches(1):
             client.watching = False
-            client.writer.write(chunk(event) + LAST_CHUNK)
-            client.writer.close()
+            client.stream.write(chunk(event) + LAST_CHUNK)
+            client.stream.close()
             client.upstream.close()
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        client = Client(writer, self.api.connection())
+        client = Client(Stream(reader, writer), self.api.connection())
         self.clients.add(client)
         try:
             while self.mode is not Mode.AWAY:
-                request = await read_head(reader)
-                body = await read_body(reader, request)
+                request = await http1.read_request(client.stream)
                 if self.throttles(request):
                     self.hits += 1
                     content = json.dumps(failure(429, "TooManyRequests")).encode()
-                    writer.write(
-                        b"HTTP/1.1 429 Too Many Requests\r\nretry-after: 1\r\ncontent-type: application/json\r\n"
-                        b"content-length: %d\r\n\r\n%b" % (len(content), content)
-                    )
+                    headers = {"retry-after": "1", "content-type": "application/json"}
+                    http1.write_response(client.stream, response(429, headers, content))
                 else:
-                    await self.forward(client, reader, request, body)
+                    await self.forward(client, request)
         except (*BROKEN, asyncio.CancelledError):
             pass
         finally:
@@ -120,42 +122,41 @@ class FaultProxy:
             client.upstream.close()
             writer.close()
 
-    def throttles(self, request: Head) -> bool:
-        is_status = request.words[1].partition("?")[0].endswith("/status")
+    def throttles(self, request: Message) -> bool:
+        is_status = request.get(":path").partition("?")[0].endswith("/status")
         return self.mode is Mode.THROTTLING or (self.mode is Mode.REJECTING_STATUSES and is_status)
 
-    async def forward(self, client: Client, reader: asyncio.StreamReader, request: Head, body: bytes) -> None:
+    async def forward(self, client: Client, request: Message) -> None:
         if self.mode is Mode.SILENT:
             await self.delay()
-        if client.upstream.streams and client.upstream.streams[0].at_eof():
-            client.upstream.close()
-        source, sink = await client.upstream.open()
-        sink.write(framed(request, body))
-        response = await read_head(source)
+        client.upstream.close_if_ended()
+        upstream = await client.upstream.open()
+        http1.write_request(upstream, request)
+        reply = await http1.read_response_head(upstream)
         await self.delay()
-        if response.status == 101:  # a port forward to Envoy's admin interface
-            client.writer.write(response.raw)
-            await asyncio.gather(self.pipe(reader, sink), self.pipe(source, client.writer))
+        if reply.status == 101:  # a port forward to Envoy's admin interface
+            http1.write_response_head(client.stream, reply)
+            await asyncio.gather(self.pipe(client.stream, upstream), self.pipe(upstream, client.stream))
             raise EOFError
-        if response.status == 200 and "watch=true" in request.words[1]:
-            client.writer.write(response.raw)
+        if reply.status == 200 and "watch=true" in request.get(":path"):
+            http1.write_response_head(client.stream, reply)
             client.watching = True
-            async for lines in read_lines(source, response):
+            async for lines in read_lines(upstream, reply):
                 await self.delay()
-                if not client.watching or client.writer.is_closing():
+                if not client.watching or client.stream.writer.is_closing():
                     raise EOFError
-                client.writer.write(chunk(lines))
+                client.stream.write(chunk(lines))
             client.watching = False
-            client.writer.write(LAST_CHUNK)
+            client.stream.write(LAST_CHUNK)
         else:
-            client.writer.write(framed(response, await read_body(source, response)))
+            http1.write_response(client.stream, await http1.read_body(upstream, reply))
 
-    async def pipe(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def pipe(self, source: Stream, sink: Stream) -> None:
         with contextlib.suppress(*BROKEN):
-            while data := await reader.read(65536):
+            while data := await source.some():
                 await self.delay()
-                writer.write(data)
-        writer.close()
+                sink.write(data)
+        sink.close()
 
     async def delay(self) -> None:
         """Holds data back while the API server is silent or slow."""

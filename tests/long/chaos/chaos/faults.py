@@ -13,8 +13,7 @@ from . import manifests, pods, rotation
 from .api import Object, path_of
 from .changes import Changes
 from .fault_proxy import Mode
-from .http1 import Connection
-from .manifests import APPS, HTTPS_PORT, TENANT, host
+from .manifests import APPS, TENANT
 from .running import Aborted, run, until
 from .scene import Scene
 from .statuses import GATEWAY
@@ -182,8 +181,8 @@ async def listener_certificate_rotated(turn: Turn) -> Ended:
     async def presented() -> bool:
         found = []
         for proxy in scene.proxies:
-            connection = Connection(proxy.address, HTTPS_PORT, scene.trust, host("secure"))
-            found.append((await connection.open())[1].get_extra_info("ssl_object").getpeercert(binary_form=True))
+            connection = scene.secure_connection(proxy.address)
+            found.append((await connection.open()).writer.get_extra_info("ssl_object").getpeercert(binary_form=True))
             connection.close()
         return set(found) == {certificate}
 

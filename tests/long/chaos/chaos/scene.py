@@ -7,11 +7,13 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
+from gateway_testing.net.connection import Connection, NoResponse
+from gateway_testing.net.message import Message, request
+
 from . import manifests, pods, reshaped
 from .api import Api, Object, collection, path_of
 from .fault_proxy import FaultProxy, Mode
-from .http1 import BROKEN, Connection, Head
-from .manifests import APPS, HTTP_PORT, SYSTEM, TENANT, host
+from .manifests import APPS, HTTP_PORT, HTTPS_PORT, SYSTEM, TENANT, host
 from .record import Record
 from .running import attempt, run, until
 from .statuses import Statuses
@@ -29,10 +31,13 @@ class Settings:
     routes: int
 
 
-async def get(connection: Connection, name: str, key: str | None = None) -> Head:
-    """Sends one request to the route `name`."""
-    headers = {"host": host(name), **({"x-api-key": key} if key else {})}
-    return (await connection.request("GET", "/", headers, seconds=REQUEST_SECONDS))[0]
+def route_request(name: str, key: str | None = None, path: str = "/") -> Message:
+    """A request to the route `name`."""
+    return request(host(name), path, {"x-api-key": key} if key else {})
+
+
+def connect(address: str) -> Connection:
+    return Connection(address, HTTP_PORT, REQUEST_SECONDS)
 
 
 class Scene:
@@ -119,20 +124,18 @@ class Scene:
             await self.api.apply(manifests.certificate(chain.read_text(), key.read_text()))
             return ssl.PEM_cert_to_DER_cert(chain.read_text())
 
-    async def probe(self, address: str, name: str, key: str | None = None) -> Head | None:
+    def secure_connection(self, address: str) -> Connection:
+        return Connection(address, HTTPS_PORT, REQUEST_SECONDS, self.trust, host("secure"))
+
+    async def probe(self, address: str, name: str, key: str | None = None) -> Message | None:
         """One request on a new connection."""
-        connection = Connection(address, HTTP_PORT)
-        try:
-            return await get(connection, name, key)
-        except BROKEN:
-            return None
-        finally:
-            connection.close()
+        reply = await connect(address).send_once(route_request(name, key))
+        return None if isinstance(reply, NoResponse) else reply
 
     async def probe_all(self, name: str, key: str | None = None) -> list[tuple[int, str]]:
         """The status and the route version at each proxy. The status is 0 if there is no response."""
         responses = await asyncio.gather(*(self.probe(proxy.address, name, key) for proxy in self.proxies))
-        return [(each.status, each.headers.get("x-version", "")) if each else (0, "") for each in responses]
+        return [(each.status, each.get("x-version")) if each else (0, "") for each in responses]
 
     async def until_status(self, name: str, status: int) -> None:
         async def everywhere() -> bool:

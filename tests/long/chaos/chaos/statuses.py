@@ -5,8 +5,9 @@ import contextlib
 import json
 import time
 
+from gateway_testing.net.connection import BROKEN
+
 from .api import Api, Object, collection
-from .http1 import BROKEN
 from .manifests import APPS, ENVOY_API, GATEWAY_API, POISONED, TENANT
 
 KINDS = {"Gateway": GATEWAY_API, "HTTPRoute": GATEWAY_API, "SecurityPolicy": ENVOY_API, "EnvoyPatchPolicy": ENVOY_API}

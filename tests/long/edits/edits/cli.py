@@ -2,7 +2,6 @@
 
 import argparse
 import gc
-import resource
 import time
 from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
@@ -10,7 +9,8 @@ from pathlib import Path
 
 from edits import drains, generator, rounds
 from edits.rounds import Plan, Result
-from pairs.cases import Profile
+from gateway_testing.agent import Profile
+from gateway_testing.machine import raise_file_limit
 
 # A Gateway has at most 64 listeners, and one is the marker.
 MOST_PER_ROUND = 63
@@ -132,8 +132,7 @@ def _report_drains(results: list[Result]) -> bool:
 
 def _prepare_worker() -> None:
     """A round has thousands of connections, and keeps each request until its end."""
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    raise_file_limit()
     gc.set_threshold(100_000)
 
 

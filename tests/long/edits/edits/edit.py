@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field
 
-from pairs.data import Json, Variables
+from gateway_testing.data import Json, Variables
 
 GATEWAY = "edits"
 HOST = "a.example.com"

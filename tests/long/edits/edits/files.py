@@ -1,10 +1,9 @@
 """The manifest file of a round in each step."""
 
-import json
-
 from edits.edit import GATEWAY, Edit, Place
-from pairs import manifests
-from pairs.data import Json
+from gateway_testing import manifests
+from gateway_testing.data import Json
+from gateway_testing.samples import sites
 
 STEP_HEADER = "x-step"
 
@@ -19,9 +18,9 @@ def _marker_route(marker: Place, step: int) -> Json:
     return manifests.complete({"kind": "HTTPRoute", "name": marker.name, "spec": spec})
 
 
-def text(edits: list[Edit], neighbors: list[Json], marker: Place, step: int) -> str:
+def of_step(edits: list[Edit], neighbors: list[Json], marker: Place, step: int) -> list[Json]:
     """All objects. The listener `marker` responds with the number of the step."""
-    objects = manifests.shared(marker.variables) + neighbors
+    objects = sites.shared_objects(marker.variables) + neighbors
     for item in objects:
         if item["kind"] == "EnvoyProxy":
             del item["spec"]["mergeGateways"]
@@ -30,4 +29,4 @@ def text(edits: list[Edit], neighbors: list[Json], marker: Place, step: int) -> 
         listeners.append(edit.versions[step].listener)
         objects += edit.versions[step].objects
     gateway = {"kind": "Gateway", "name": GATEWAY, "spec": {"gatewayClassName": "pairs", "listeners": listeners}}
-    return "\n---\n".join(map(json.dumps, [*objects, manifests.complete(gateway), _marker_route(marker, step)]))
+    return [*objects, manifests.complete(gateway), _marker_route(marker, step)]

@@ -9,7 +9,7 @@ from edits import model, mutations, objects, routine, samples
 from edits.edit import Edit, Place, Probe, Version
 from edits.model import Auth, Rule, Site, Traffic
 from edits.mutations import Mutation
-from pairs.data import substitute
+from gateway_testing.data import substitute
 
 # Sites, each with the description of how it came about.
 History = list[tuple[Site, str]]

@@ -4,8 +4,8 @@ import enum
 from collections.abc import Callable
 
 from edits.edit import Edit, Version
-from pairs.cases import Profile
-from pairs.data import Json
+from gateway_testing.agent import Profile
+from gateway_testing.data import Json
 
 
 class Limit(enum.Enum):

@@ -6,15 +6,14 @@ import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
-from edits import websocket
 from edits.edit import Version
 from edits.neighbor_route import STREAM_PATH, UNARY_PATH, WEBSOCKET_PATH
 from edits.traffic import Progress
-from pairs.client import PATIENCE, PROXIED_CLIENT, Client
-from pairs.data import Json
-from pairs.net import http1, http2, protobuf
-from pairs.net.message import Message
-from pairs.net.stream import Stream
+from gateway_testing.client import PATIENCE, PROXIED_CLIENT, Client
+from gateway_testing.data import Json
+from gateway_testing.net import http1, http2, protobuf, websocket
+from gateway_testing.net.message import Message
+from gateway_testing.net.stream import Stream
 
 PAUSE_SECONDS = 2
 KEY = "neighbor"

@@ -1,8 +1,8 @@
 """The Route of another team on an edit's listener. It is the same in all steps, and needs no HTTP filter."""
 
 from edits.edit import GATEWAY, Edit, Place
-from pairs.data import Json
-from pairs.manifests import ENVOY_GATEWAY, GATEWAY_API, ROUTE_POLICIES, complete
+from gateway_testing.data import Json
+from gateway_testing.manifests import ENVOY_GATEWAY, GATEWAY_API, ROUTE_POLICIES, complete
 
 WEBSOCKET_PATH = "/neighbor"
 STREAM_PATH = "/neighbor.Echo/Stream"

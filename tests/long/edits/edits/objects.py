@@ -6,10 +6,10 @@ import hashlib
 
 from edits.edit import GATEWAY, HOST, Place
 from edits.model import Auth, Backend, Policy, Reference, Route, Rule, Site, Traffic
-from pairs import features
-from pairs.data import Json, substitute
-from pairs.manifests import ENVOY_GATEWAY, GATEWAY_API, complete, extension_ref
-from pairs.mocks import credentials
+from gateway_testing.data import Json, substitute
+from gateway_testing.manifests import ENVOY_GATEWAY, GATEWAY_API, complete, extension_ref
+from gateway_testing.mocks import credentials
+from gateway_testing.samples import features
 
 RETRIED_STATUS = 507
 # The headers that satisfy each kind of `Auth`, with either authorizer.

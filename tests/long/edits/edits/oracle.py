@@ -4,13 +4,13 @@ import re
 from collections import Counter
 from dataclasses import dataclass, field
 
-from edits.connection import CLOSED, TIMEOUT
 from edits.edit import STEPS, Edit, Probe, Version
 from edits.model import MIRRORS
 from edits.traffic import Exchange, Sender
-from pairs import client
-from pairs.data import Json
-from pairs.net.message import joined
+from gateway_testing import client
+from gateway_testing.client import CLOSED, TIMEOUT
+from gateway_testing.data import Json
+from gateway_testing.net.message import joined
 
 # These differ between two requests to one version, or between a draining connection and another.
 IGNORED_HEADERS = {"date", "connection", "x-probe", "x-request-id"}

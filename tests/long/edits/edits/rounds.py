@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import random
 import re
-import shutil
 import signal
 import tempfile
 import time
@@ -12,20 +11,20 @@ from collections.abc import Coroutine
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from edits import admin, files, generator, limits, model, neighbor_backend, neighbor_route, oracle, slots
+from edits import files, generator, limits, model, neighbor_backend, neighbor_route, oracle
 from edits.drains import DrainVerdict
 from edits.edit import HOST, STEPS, Edit, Place
 from edits.neighbor import Neighbor
 from edits.oracle import Verdict
 from edits.traffic import Clients, Progress
-from pairs import agent
-from pairs.agent import Agent, Api, LoadError
-from pairs.batch import free_ports
-from pairs.cases import Profile
-from pairs.client import Client
-from pairs.data import Json
-from pairs.mocks import credentials, services
-from pairs.mocks.servers import SERVICES, Servers
+from gateway_testing import admin, agent, manifests
+from gateway_testing.agent import Agent, Api, LoadError, Profile
+from gateway_testing.client import Client
+from gateway_testing.data import Json
+from gateway_testing.machine import free_ports
+from gateway_testing.mocks import credentials, services
+from gateway_testing.mocks.servers import SERVICES, Servers
+from gateway_testing.net import server
 
 BACKENDS = model.SERVERS + model.MIRRORS
 # The ports of a round, counted from the first port of the mocks.
@@ -107,7 +106,7 @@ class _Round:
             self._add_edit(number, place, servers, first_port + NEIGHBOR_PORT)
         self.all_clients = [each for own in self.clients.values() for each in own]
         flags = [f"--drain-timeout={plan.drain_seconds}", f"--wasm-address=127.0.0.1:{first_port + WASM_PORT}"]
-        self.agent = Agent(plan.envoy, folder, plan.profile, flags, slots.runtime_flags(plan.envoy, plan.slots))
+        self.agent = Agent(plan.envoy, folder, plan.profile, flags, agent.slot_flags(plan.envoy, plan.slots))
         chance = random.Random(f"{plan.seed} round {plan.index}")
         self.kill_step, self.kill_point = chance.randrange(1, STEPS), chance.choice(KILL_POINTS)
         if plan.upgrades:
@@ -151,7 +150,6 @@ class _Round:
             self.result.drains[number] = DrainVerdict(neighbor.experience, limit)
 
     async def _start(self) -> None:
-        (self.folder / "objects").mkdir()
         self._write(0)
         self.api = await self.agent.start(self.plan.agent)
         self.result.envoy = ".".join(map(str, await self.api.until_loaded()))
@@ -197,11 +195,8 @@ class _Round:
         await asyncio.gather(*(each.wake(step) for each in self.all_clients))
 
     def _write(self, step: int) -> None:
-        record = self.folder / f"step-{step}.yaml"
-        record.write_text(files.text(list(self.edits.values()), self.neighbor_objects, self.marker, step))
-        shutil.copy(record, self.folder / "next")
-        self.progress.written.append(time.monotonic())
-        (self.folder / "next").replace(self.folder / "objects/all.yaml")
+        objects = files.of_step(list(self.edits.values()), self.neighbor_objects, self.marker, step)
+        self.progress.written.append(manifests.write(self.folder, "all", objects, record=f"step-{step}"))
 
     async def _change(self, step: int) -> None:
         # Requests already wait for an authorizer when the change begins.
@@ -253,7 +248,7 @@ async def _run(plan: Plan, folder: Path, first_port: int) -> Result:
     values = credentials.generate(folder) | services.variables()
     servers = Servers(folder, BACKENDS, AUTHORIZER_SECONDS)
     async with servers.running(folder, first_port):
-        with contextlib.closing(await neighbor_backend.start(first_port + NEIGHBOR_PORT)):
+        with contextlib.closing(await server.start(first_port + NEIGHBOR_PORT, neighbor_backend.serve)):
             return await _Round(plan, folder, first_port, servers, values).run()
 
 
@@ -263,8 +258,5 @@ def run(plan: Plan) -> Result:
         folder = Path(name)
         result = asyncio.run(_run(plan, folder, port))
         if plan.keep:
-            kept = plan.keep / f"round-{plan.index}"
-            kept.mkdir(parents=True, exist_ok=True)
-            for file in [*folder.glob("*.yaml"), folder / "agent.log"]:
-                shutil.copy(file, kept)
+            agent.keep_files(folder, plan.keep / f"round-{plan.index}")
     return result

@@ -5,10 +5,10 @@ import random
 import re
 
 from edits.edit import GATEWAY, Place, Probe, Version
-from pairs import features, manifests, probes
-from pairs.cases import Case, Layout
-from pairs.data import Json, substitute
-from pairs.features import Feature, Step
+from gateway_testing.data import Json, substitute
+from gateway_testing.samples import features, probes, sites
+from gateway_testing.samples.cases import Case, Layout
+from gateway_testing.samples.features import Feature, Step
 
 # Their responses depend on other requests, so the responses at rest predict nothing.
 STATEFUL = {"admission-control", "circuit-breaker", "health-check-passive", "rate-limit"}
@@ -45,7 +45,7 @@ def _probes(cases: list[Case], place: Place, chance: random.Random) -> list[Prob
     found: list[Probe] = []
     for case in cases:
         [site] = case.sites()
-        variables = {**place.variables, **manifests.site_variables(place.name, place.port, site)}
+        variables = {**place.variables, **sites.variables(place.name, place.port, site)}
         own = [
             (each.request, each.step.reply) for each in probes.of_site(site)[0] if _is_quick(each.step, each.request)
         ]
@@ -79,7 +79,7 @@ def _steady(value: object) -> None:
 
 
 def _version(case: Case, place: Place, probe_count: int) -> Version:
-    gateway, *objects = manifests.of_case(case, place.name, place.port, place.variables)
+    gateway, *objects = sites.objects_of_case(case, place.name, place.port, place.variables)
     for item in objects:
         _attach(item, place)
         _steady(item)

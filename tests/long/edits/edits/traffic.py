@@ -8,13 +8,13 @@ import random
 import time
 from dataclasses import dataclass, field
 
-from edits.connection import CLOSED, Connection
 from edits.edit import Probe
 from edits.model import MIRRORS
-from pairs.client import Client
-from pairs.data import Json
-from pairs.mocks.servers import Servers
-from pairs.net.message import Message
+from gateway_testing.client import CLOSED, Client, Session
+from gateway_testing.data import Json
+from gateway_testing.mocks.servers import Servers
+from gateway_testing.net.message import Message
+from gateway_testing.traffic import turns
 
 # The rarest backend gets a fifth of the requests. These miss it less than once in ten million times.
 MOST_AT_REST = 80
@@ -57,6 +57,14 @@ class Exchange:
     def attempts(self) -> list[Json]:
         """What the backends received, without the mirrors."""
         return [each for each in self.received if each["server"] not in MIRRORS]
+
+
+class Connection(Session):
+    """`step` is the latest step that was at rest when it was made."""
+
+    def __init__(self, client: Client, request: Json, step: int) -> None:
+        super().__init__(client, request)
+        self.step = step
 
 
 class Clients:
@@ -106,16 +114,12 @@ class Clients:
 
     async def keep_busy(self, interval: float, done: asyncio.Future[None]) -> None:
         """Sends a request every `interval` seconds, on one connection and on new ones in turn."""
-        busy, pause = self._connection(), random.uniform(0, interval)
-        for sender in itertools.cycle(random.sample([Sender.BUSY, Sender.NEW], 2)):
-            await asyncio.wait([done], timeout=pause)
-            if done.done():
-                break
-            due = time.monotonic() + interval
+        busy, senders = self._connection(), random.sample([Sender.BUSY, Sender.NEW], 2)
+        async for turn in turns(interval=interval, delay=random.uniform(0, interval), done=done):
+            sender = senders[turn % 2]
             if not busy.usable:
                 busy = self._connection()
             await (self._send(busy, sender) if sender is Sender.BUSY else self._send_once(sender))
-            pause = max(0, due - time.monotonic())
         busy.close()
 
     def close(self) -> None:

@@ -1,7 +1,6 @@
 """Runs rounds one after another, on one agent and one Envoy."""
 
 import asyncio
-import shutil
 import signal
 import tempfile
 import time
@@ -9,23 +8,23 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from edits import admin, model, slots
+from edits import model
 from edits.edit import GATEWAY
 from edits.rounds import SETTLE_SECONDS, STEP_SECONDS, WARMING
 from edits.traffic import Clients, Exchange, Progress, Sender
+from gateway_testing import admin, agent, manifests
+from gateway_testing.agent import Agent, Api, LoadError, Profile
+from gateway_testing.client import Client
+from gateway_testing.data import Json
+from gateway_testing.machine import free_ports
+from gateway_testing.mocks import credentials, services
+from gateway_testing.mocks.servers import SERVICES, Servers
 from mistakes import catalogue, scene
 from mistakes.catalogue import Closes
 from mistakes.proxy import Proxy
 from mistakes.scene import TARGETS, Key, Scene, Target
 from mistakes.script import Disturbance, Moment, Round, Team
 from mistakes.verdict import Step, Timeline, Verdict, judge
-from pairs.agent import Agent, Api, LoadError
-from pairs.batch import free_ports
-from pairs.cases import Profile
-from pairs.client import Client
-from pairs.data import Json
-from pairs.mocks import credentials, services
-from pairs.mocks.servers import SERVICES, Servers
 
 BACKENDS = model.SERVERS + model.MIRRORS
 # The ports of a batch, counted from the first port of the mocks.
@@ -73,14 +72,11 @@ class _Batch:
         self.scene = Scene(first_port + FIRST_LISTENER_PORT, {**values, **servers.variables})
         self.proxy = Proxy(folder)
         flags = [f"--drain-timeout={DRAIN_SECONDS}", f"--wasm-address=127.0.0.1:{first_port + WASM_PORT}"]
-        runtime_flags = slots.runtime_flags(plan.envoy, plan.slots)
+        runtime_flags = agent.slot_flags(plan.envoy, plan.slots)
         self.agent = Agent(plan.envoy, folder, Profile.COMPATIBLE, flags, runtime_flags, patches=True)
 
     def write(self, name: str, teams: dict[str, Team], entries: dict[str, Json]) -> None:
-        record = self.folder / f"{name}.yaml"
-        record.write_text(self.scene.text(teams, entries))
-        shutil.copy(record, self.folder / "next")
-        (self.folder / "next").replace(self.folder / "objects/all.yaml")
+        manifests.write(self.folder, "all", self.scene.all_objects(teams, entries), record=name)
 
     async def is_quiet(self) -> bool:
         """Whether Envoy has acknowledged everything, and warms nothing."""
@@ -89,7 +85,6 @@ class _Batch:
 
     async def run(self, rounds: list[Round], result: Result) -> None:
         """Adds a verdict for each round, and ends with the first one that the agent does not recover from."""
-        (self.folder / "objects").mkdir()
         self.write("start", rounds[0].before, {})
         verdict = Verdict(rounds[0])
         try:
@@ -346,8 +341,5 @@ def run(plan: Plan) -> Result:
             folder = Path(name)
             asyncio.run(_run(plan, rounds, folder, port, result))
             if plan.keep:
-                kept = plan.keep / f"from-round-{rounds[0].number}"
-                kept.mkdir(parents=True, exist_ok=True)
-                for file in [*folder.glob("*.yaml"), folder / "agent.log"]:
-                    shutil.copy(file, kept)
+                agent.keep_files(folder, plan.keep / f"from-round-{rounds[0].number}")
     return result

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import yaml
 
-from pairs.data import Json
+from gateway_testing.data import Json
 
 # The field `version` of an X.509 certificate, in DER.
 VERSION_3 = bytes.fromhex("a003020102")

@@ -7,8 +7,8 @@ import re
 import signal
 from pathlib import Path
 
-from edits import admin
-from pairs.agent import LoadError
+from gateway_testing import admin
+from gateway_testing.agent import LoadError
 
 POLL_SECONDS = 0.05
 # A NACK with its resource type and its message, which can have several lines.

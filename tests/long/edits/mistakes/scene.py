@@ -1,19 +1,18 @@
 """The objects of all teams, and the requests that they get."""
 
-import json
 from dataclasses import dataclass
 
 from edits import model, objects
-from edits.connection import CLOSED
 from edits.edit import GATEWAY, HOST, Place, Probe
 from edits.model import Auth, Backend, Policy, Reference, Route, Rule, Site
 from edits.traffic import Exchange
+from gateway_testing.client import CLOSED
+from gateway_testing.data import Json, Variables, substitute
+from gateway_testing.manifests import GATEWAY_API, ROUTE_POLICIES, complete
+from gateway_testing.samples import sites
 from mistakes import script
 from mistakes.catalogue import Closes, Mistake
 from mistakes.script import Team
-from pairs import manifests
-from pairs.data import Json, Variables, substitute
-from pairs.manifests import GATEWAY_API, ROUTE_POLICIES, complete
 
 AUTHOR_HOST = "b.example.com"
 # The listener of each team: its port, counted from the first, and its hostname. All but the first use TLS.
@@ -199,9 +198,9 @@ class Scene:
         correct = _author(author, {}, self.variables)
         return {key_of(item) for item in _author(author, entry, self.variables) if item not in correct}
 
-    def text(self, teams: dict[str, Team], entries: dict[str, Json]) -> str:
-        """The manifest file. `entries` has the mistakes by author."""
-        items = [*manifests.shared(self.variables), self._gateway()]
+    def all_objects(self, teams: dict[str, Team], entries: dict[str, Json]) -> list[Json]:
+        """`entries` has the mistakes by author."""
+        items = [*sites.shared_objects(self.variables), self._gateway()]
         for item in items:
             if item["kind"] == "EnvoyProxy":
                 del item["spec"]["mergeGateways"]
@@ -209,7 +208,7 @@ class Scene:
             items += _innocent(name, team, self.variables)
         for name in script.AUTHORS:
             items += _author(name, entries.get(name, {}), self.variables)
-        return "\n---\n".join(map(json.dumps, items))
+        return items
 
     def _gateway(self) -> Json:
         listeners = []

@@ -2,9 +2,9 @@
 
 from dataclasses import dataclass, field
 
-from edits.connection import CLOSED
 from edits.oracle import Outcome, differences, outcome_of
 from edits.traffic import Exchange, Progress, Sender
+from gateway_testing.client import CLOSED
 from mistakes.scene import Key, Target
 from mistakes.script import Round
 

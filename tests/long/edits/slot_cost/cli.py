@@ -6,7 +6,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from pairs.agent import LoadError
+from gateway_testing.agent import LoadError
 from slot_cost import callgrind
 from slot_cost.measurement import Cost, MeasurementError, measure
 from slot_cost.scenarios import SCENARIOS

@@ -2,19 +2,17 @@
 
 import asyncio
 import contextlib
-import json
 import tempfile
 import time
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from edits import admin, slots
-from pairs import agent
-from pairs.cases import Profile
-from pairs.net import http1
-from pairs.net.message import Message, response
-from pairs.net.stream import Stream
+from gateway_testing import admin, agent, manifests
+from gateway_testing.agent import Profile
+from gateway_testing.net import http1, server
+from gateway_testing.net.message import request
+from gateway_testing.net.stream import Stream
 from slot_cost import scenarios
 from slot_cost.callgrind import Callgrind
 
@@ -45,18 +43,11 @@ class _Proxy:
     slots_by_port: dict[int, int]
 
 
-async def _serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    with contextlib.closing(Stream(reader, writer)) as stream, contextlib.suppress(EOFError, OSError):
-        while True:
-            await http1.read_request(stream)
-            http1.write_response(stream, response(200, body=b"pong"))
-
-
 async def _send(streams: list[Stream], count: int) -> None:
     """The proxies get each request together, so that their timers fire equally often, also on a busy machine."""
-    request = Message([(":method", "GET"), (":authority", scenarios.hostname(scenarios.MEASURED)), (":path", "/")])
+    measured = request(scenarios.hostname(scenarios.MEASURED))
     for _ in range(count):
-        for reply in await asyncio.gather(*(http1.exchange(stream, request) for stream in streams)):
+        for reply in await asyncio.gather(*(http1.exchange(stream, measured) for stream in streams)):
             if (status := reply.get(":status")) != "200":
                 raise MeasurementError(f"a request got the status {status}")
 
@@ -101,9 +92,8 @@ async def _proxy(binary: Path, envoy: Path, with_slots: bool) -> AsyncIterator[_
     ports = range(first_port, first_port + len(scenarios.SCENARIOS))
     with tempfile.TemporaryDirectory(prefix="slots-") as name:
         folder = Path(name)
-        (folder / "objects").mkdir()
-        (folder / "objects/all.yaml").write_text("\n---\n".join(map(json.dumps, scenarios.objects(ports))))
-        callgrind, flags = Callgrind(envoy, folder), slots.runtime_flags(envoy, with_slots)
+        manifests.write(folder, "all", scenarios.objects(ports))
+        callgrind, flags = Callgrind(envoy, folder), agent.slot_flags(envoy, with_slots)
         async with agent.running(binary, callgrind.launcher, folder, Profile.COMPATIBLE, flags) as api:
             await api.until_loaded()
             await _check_accepted(api)
@@ -116,6 +106,6 @@ async def _proxy(binary: Path, envoy: Path, with_slots: bool) -> AsyncIterator[_
 
 async def measure(binary: Path, envoy: Path) -> list[list[Cost]]:
     """For each scenario, the cost without slots and the cost with them."""
-    with contextlib.closing(await asyncio.start_server(_serve, "127.0.0.1", scenarios.BACKEND_PORT)):
+    with contextlib.closing(await server.start_fixed(scenarios.BACKEND_PORT, body=b"pong")):
         async with _proxy(binary, envoy, with_slots=False) as old, _proxy(binary, envoy, with_slots=True) as new:
             return [await _compare([old, new], scenario) for scenario in range(len(scenarios.SCENARIOS))]

@@ -2,10 +2,10 @@
 
 from dataclasses import dataclass
 
-from pairs import features
-from pairs.data import Json
-from pairs.manifests import ENVOY_GATEWAY, GATEWAY_API, complete
-from pairs.mocks import credentials
+from gateway_testing.data import Json
+from gateway_testing.manifests import ENVOY_GATEWAY, GATEWAY_API, complete
+from gateway_testing.mocks import credentials
+from gateway_testing.samples import features
 
 BACKEND_PORT = 20080
 MEASURED = "measured"

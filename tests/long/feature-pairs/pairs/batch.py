@@ -1,28 +1,25 @@
 """Serves many cases with one agent and one Envoy, and probes them concurrently."""
 
 import asyncio
-import contextlib
 import json
 import random
 import re
-import socket
 import tempfile
-from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import yaml
 
-from pairs import agent, features, manifests, observation, probes
-from pairs.agent import Api, LoadError
-from pairs.cases import Case, Layout
-from pairs.client import Client
-from pairs.data import Json, substitute
-from pairs.mocks.servers import Servers
+from gateway_testing import agent, manifests
+from gateway_testing.agent import Api, LoadError
+from gateway_testing.client import Client
+from gateway_testing.data import Json, substitute
+from gateway_testing.machine import MOCK_PORTS, free_ports
+from gateway_testing.mocks.servers import Servers
+from gateway_testing.samples import features, observation, probes, sites
+from gateway_testing.samples.cases import Case, Layout
+from pairs import predictions
 
-# Below the ephemeral ports, and between the agent's default ports and those. The first ports of a block are the mocks'.
-PORT_BLOCKS = range(20000, 32000, 200)
-MOCK_PORTS = 10
 CONCURRENT_CASES = 12
 FILES = 4
 
@@ -56,29 +53,10 @@ class Result:
     ruled_out: int = 0
 
 
-@contextlib.contextmanager
-def free_ports(count: int) -> Iterator[int]:
-    """The first of `count` free ports. A socket on the port before it keeps other batches out of the block."""
-    for first in PORT_BLOCKS:
-        with socket.socket() as claim:
-            try:
-                claim.bind(("127.0.0.1", first))
-                for port in range(first + 1, first + 1 + count):
-                    with socket.socket() as trial:
-                        trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                        trial.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-            yield first + 1
-            return
-    raise OSError(f"no block of free ports in {PORT_BLOCKS}")
-
-
 def _write(folder: Path, objects: list[Json], chance: random.Random) -> None:
     chance.shuffle(objects)
-    folder.mkdir()
     for index in range(FILES):
-        (folder / f"{index}.yaml").write_text("\n---\n".join(map(json.dumps, objects[index::FILES])))
+        manifests.write(folder, str(index), objects[index::FILES])
 
 
 class _Batch:
@@ -102,18 +80,18 @@ class _Batch:
 
     def _write_manifests(self, folder: Path) -> None:
         variables = {**self.settings.variables, **self.servers.variables}
-        shared = manifests.shared(variables)
+        shared = sites.shared_objects(variables)
         for item in shared:
             if item["kind"] == "EnvoyProxy":
                 item["spec"] = item["spec"] | {"mergeGateways": self.settings.merge_gateways}
         objects = list(shared)
         for gateway, (case, port) in self.cases.items():
-            objects += (own := manifests.of_case(case, gateway, port, variables))
+            objects += (own := sites.objects_of_case(case, gateway, port, variables))
             if self.settings.keep:
                 name = re.sub(r"[^\w+]+", "-", str(case))
                 (self.settings.keep / f"{name}.yaml").write_text(yaml.safe_dump_all(own + shared))
         order = [str(case) for case, _ in self.cases.values()]
-        _write(folder / "objects", objects, random.Random(f"{self.settings.seed} {order}"))
+        _write(folder, objects, random.Random(f"{self.settings.seed} {order}"))
 
     def _blame(self, errors: list[str]) -> None:
         """Keeps the results of the cases that the errors name. The other cases have none, and must run again."""
@@ -143,7 +121,7 @@ class _Batch:
         planned = []
         traces: dict[str, Json] = {}
         for site in case.sites():
-            own = manifests.site_variables(gateway, port, site)
+            own = sites.variables(gateway, port, site)
             variables = {**self.settings.variables, **self.servers.variables, **own}
             sender = Client(self.settings.certificates, str(own["HOST"]), port)
             site_probes, ruled_out = probes.of_site(site)
@@ -152,7 +130,7 @@ class _Batch:
                 request, expect = substitute(probe.request, variables), substitute(probe.expect, variables)
                 trace = None
                 if tracing and probe.traced:
-                    query = observation.trace_request(request, sender)
+                    query = predictions.trace_request(request, sender)
                     if (key := json.dumps(query)) not in traces:
                         traces[key] = await api.trace(gateway, query)
                     trace = traces[key]
@@ -166,7 +144,7 @@ class _Batch:
                     result.required_failed |= probe.required
                 if trace:
                     result.traces += 1
-                    if wrong := list(observation.disagreements(trace, probe.step, seen)):
+                    if wrong := list(predictions.disagreements(trace, probe.step, seen)):
                         result.trace_errors[probe.name] = "; ".join(wrong)
 
 

@@ -2,7 +2,6 @@
 
 import argparse
 import functools
-import logging
 import random
 import sys
 import tempfile
@@ -13,10 +12,12 @@ from concurrent.futures import Executor, ProcessPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
-from pairs import batch, cases, coverage, features, verdicts
+from gateway_testing.agent import Profile
+from gateway_testing.mocks import credentials, services
+from gateway_testing.samples import cases, features
+from gateway_testing.samples.cases import Case
+from pairs import batch, coverage, verdicts
 from pairs.batch import Result, Settings
-from pairs.cases import Case, Profile
-from pairs.mocks import credentials, services
 from pairs.verdicts import Outcome
 
 BATCH_SIZE = 40
@@ -138,11 +139,6 @@ def _report(envoy: Path, results: dict[Case, Result], verbose: bool) -> bool:
     return not any(verdict.outcome.is_error for verdict in judged.values())
 
 
-def _quiet() -> None:
-    """aioquic logs each failed handshake, which many probes cause on purpose."""
-    logging.getLogger("quic").setLevel(logging.CRITICAL)
-
-
 def main() -> int:
     """Returns the exit code."""
     arguments, started = _arguments(), time.monotonic()
@@ -150,7 +146,7 @@ def main() -> int:
         arguments.keep.mkdir(parents=True, exist_ok=True)
     with (
         tempfile.TemporaryDirectory(prefix="pairs-") as folder,
-        ProcessPoolExecutor(arguments.jobs, initializer=_quiet) as pool,
+        ProcessPoolExecutor(arguments.jobs) as pool,
     ):
         variables = credentials.generate(Path(folder)) | services.variables()
         fields = coverage.check(variables)

@@ -3,11 +3,17 @@
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
+from pathlib import Path
 
-from pairs import features, manifests, schemas
-from pairs.cases import Case, Layout
-from pairs.data import Json
-from pairs.mocks.servers import BACKENDS, SERVICES
+import yaml
+
+from gateway_testing.data import Json
+from gateway_testing.mocks.servers import BACKENDS, SERVICES
+from gateway_testing.samples import features, sites
+from gateway_testing.samples.cases import Case, Layout
+from pairs import schemas
+
+EXEMPT = Path(__file__).parent.parent / "exempt.yaml"
 
 
 @dataclass(frozen=True)
@@ -50,7 +56,7 @@ def _within(path: str, parent: str) -> bool:
 
 
 def check(variables: dict[str, str]) -> Coverage:
-    """Compares the schemas with the objects of all features and with features/common/exempt.yaml."""
+    """Compares the schemas with the objects of all features and with exempt.yaml."""
     places: defaultdict[tuple[str, str], list[str]] = defaultdict(list)
     for kind, schema in schemas.specs().items():
         scope = [f"{kind}.{part}" for part in schemas.GATEWAY_API_SCOPE.get(kind, ())] or [kind]
@@ -61,10 +67,10 @@ def check(variables: dict[str, str]) -> Coverage:
     written = {
         path
         for name in features.load()
-        for manifest in manifests.of_case(Case((name,), Layout.ALONE), "gateway", 1, variables)
+        for manifest in sites.objects_of_case(Case((name,), Layout.ALONE), "gateway", 1, variables)
         for path in _paths(manifest.get("spec"), manifest["kind"])
     }
-    exemptions = features.read("common/exempt.yaml")
+    exemptions = yaml.safe_load(EXEMPT.read_text())
     unset = [paths for paths in places.values() if written.isdisjoint(paths)]
     used = [{parent for parent in exemptions if any(_within(path, parent) for path in paths)} for paths in unset]
     errors = [f"no feature sets {paths[0]}" for paths, parents in zip(unset, used, strict=True) if not parents]

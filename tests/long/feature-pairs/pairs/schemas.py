@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
-from pairs.data import Json
+from gateway_testing.data import Json
 
 RESOURCES = Path(__file__).parents[4] / "shared/resources/src"
 # The Gateway API kinds, with the paths below `spec` that the test covers.

@@ -4,9 +4,9 @@ import enum
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from gateway_testing.samples.cases import Case, Layout
 from pairs import schemas
 from pairs.batch import Result
-from pairs.cases import Case, Layout
 
 # Findings about delivery and traffic. They report a failure, and are no reason for it.
 SYMPTOMS = ("EGX-3", "EGX-4", "EGX-5")

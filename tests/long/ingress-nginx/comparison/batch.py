@@ -1,15 +1,15 @@
 """Converts the scenarios of one controller together, serves the result, and sends their requests."""
 
+import asyncio
 import contextlib
 import functools
 import json
 import os
-import socket
 import subprocess
 import tempfile
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -17,25 +17,20 @@ from comparison import network
 from comparison.client import Client
 from comparison.credentials import Credentials
 from comparison.mocks import Mocks
-from comparison.model import Json, Observation, Scenario
+from comparison.model import Observation, Scenario
+from gateway_testing import admin, agent, manifests
+from gateway_testing.agent import Agent, LoadError, Profile
+from gateway_testing.data import Json
 
 MAX_SCENARIOS = 40
-# It only ends a start that has failed.
-STARTUP_SECONDS = 120
 POLL_SECONDS = 0.02
 
+# It tells `convert` which APIs the agent has enabled.
 _AGENT_CONFIGURATION = {
     "apiVersion": "gateway.envoyproxy.io/v1alpha1",
     "kind": "EnvoyGateway",
     "gateway": {"controllerName": "gateway.envoyproxy.io/gatewayclass-controller"},
     "extensionApis": {"enableBackend": True, "enableLua": True, "enableExtensionBackends": True},
-}
-_STANDALONE = {
-    "type": "Custom",
-    "custom": {
-        "resource": {"type": "File", "file": {"paths": ["served.yaml"]}},
-        "infrastructure": {"type": "Host", "host": {}},
-    },
 }
 _SERVED_KINDS = ("Namespace", "Service", "Secret", "ConfigMap")
 
@@ -59,10 +54,6 @@ class Result:
     error: str = ""
 
 
-class ServeError(Exception):
-    """The agent or Envoy did not load the manifests."""
-
-
 def group(scenarios: list[Scenario]) -> list[list[Scenario]]:
     """The largest batches come first, so that all workers end at about the same time."""
     by_controller = defaultdict(list)
@@ -84,10 +75,6 @@ def _worker(parent: Path) -> tuple[Path, Credentials]:
     return folder / "hosts", Credentials(folder)
 
 
-def _write(path: Path, documents: list[Json]) -> None:
-    path.write_text("\n---\n".join(json.dumps(document) for document in documents) + "\n")
-
-
 def _environment(folder: Path) -> dict[str, str]:
     return {"PATH": os.environ["PATH"], "HOME": str(folder)}
 
@@ -97,52 +84,44 @@ def _plugin(settings: Settings, folder: Path, *arguments: str) -> subprocess.Com
     return subprocess.run(command, cwd=folder, env=_environment(folder), capture_output=True, text=True, check=False)
 
 
-def _is_envoy_live(folder: Path) -> bool:
-    for path in folder.glob("state/fleets/*/*/admin.sock"):
-        # The file exists before Envoy listens.
-        with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as admin:
-            admin.connect(str(path))
-            admin.sendall(b"GET /ready HTTP/1.1\r\nHost: admin\r\n\r\n")
-            return admin.recv(1024).startswith(b"HTTP/1.1 200")
-    return False
-
-
-def _is_envoy_current(settings: Settings, folder: Path) -> bool:
-    done = _plugin(settings, folder, "proxies", "--all-namespaces", f"--agent={folder}/state/sockets/api.sock")
-    return [proxy["state"] for proxy in json.loads(done.stdout or "{}").get("items", [])] == ["current"]
-
-
 def _check_rejections(folder: Path) -> None:
-    for log in folder.glob("state/fleets/*/*/envoy.log"):
-        for line in log.read_text(errors="replace").splitlines():
-            if "config for " in line and " rejected: " in line:
-                raise ServeError(f"Envoy rejected the configuration: {line.partition(' rejected: ')[2]}")
+    if rejections := agent.rejections(folder):
+        raise LoadError(f"Envoy rejected the configuration: {rejections[0]}")
 
 
-def _wait(condition: Callable[[], bool], agent: subprocess.Popen[bytes], folder: Path) -> None:
-    deadline = time.monotonic() + STARTUP_SECONDS
-    while not condition():
-        _check_rejections(folder)
-        if agent.poll() is not None or time.monotonic() > deadline:
-            raise ServeError(f"Envoy did not become ready: {(folder / 'agent.log').read_text()[-500:]}")
-        time.sleep(POLL_SECONDS)
-
-
-@contextlib.contextmanager
-def _serving(settings: Settings, folder: Path) -> Iterator[None]:
-    _write(folder / "agent.yaml", [_AGENT_CONFIGURATION | {"provider": _STANDALONE}])
-    command = [str(settings.binaries / "gateway-agent"), "--config=agent.yaml", f"--state-dir={folder}/state"]
-    command += [f"--envoy-binary={settings.envoy}", "--drain-timeout=0", "--orphan-grace=1"]
-    with (folder / "agent.log").open("w") as log:
-        agent = subprocess.Popen(command, cwd=folder, env=_environment(folder), stdout=log, stderr=log)
+@contextlib.asynccontextmanager
+async def _serving(settings: Settings, folder: Path) -> AsyncIterator[None]:
+    flags, runtime_flags = ["--drain-timeout=0", "--orphan-grace=1"], {"UnknownFieldWarnings": False}
+    process = Agent(settings.envoy, folder, Profile.COMPATIBLE, flags, runtime_flags, environment=_environment(folder))
+    deadline = time.monotonic() + agent.STARTUP_SECONDS
     try:
-        _wait(lambda: _is_envoy_live(folder), agent, folder)
-        _wait(lambda: _is_envoy_current(settings, folder), agent, folder)
+        api = await process.start(settings.binaries / "gateway-agent")
+        while not await admin.is_ready(folder):
+            _check_rejections(folder)
+            if not process.is_running or time.monotonic() > deadline:
+                raise LoadError(f"Envoy did not become ready: {(folder / 'agent.log').read_text()[-500:]}")
+            await asyncio.sleep(POLL_SECONDS)
+        await api.until_loaded(POLL_SECONDS)
         _check_rejections(folder)
         yield
     finally:
-        agent.terminate()
-        agent.wait()
+        await process.stop()
+
+
+async def _observe(
+    settings: Settings, scenarios: list[Scenario], cluster: network.Cluster, credentials: Credentials, result: Result
+) -> None:
+    mocks = Mocks(credentials)
+    client = Client(credentials, mocks)
+
+    def observe_all() -> None:
+        for scenario in scenarios:
+            result.observations[scenario.name] = [
+                client.observe(each, scenario.namespace) for each in scenario.requests
+            ]
+
+    async with _serving(settings, result.folder), cluster.listening(mocks):
+        await asyncio.to_thread(observe_all)
 
 
 def run(settings: Settings, scenarios: list[Scenario]) -> Result:
@@ -153,7 +132,7 @@ def run(settings: Settings, scenarios: list[Scenario]) -> Result:
     documents = scenarios[0].shared + [document for scenario in scenarios for document in scenario.objects]
     cluster = network.Cluster([credentials.filled(document) for document in documents])
 
-    _write(folder / "input.yaml", [*cluster.objects, _AGENT_CONFIGURATION])
+    (folder / "input.yaml").write_text(manifests.text([*cluster.objects, _AGENT_CONFIGURATION]))
     selection = [f"--ingress-class={scenario.selected_class}" for scenario in scenarios if scenario.selected_class]
     done = _plugin(settings, folder, "convert", "--filename=input.yaml", *selection)
     (folder / "conversion.json").write_text(done.stdout)
@@ -170,15 +149,10 @@ def run(settings: Settings, scenarios: list[Scenario]) -> Result:
         return result
 
     existing = [document for document in cluster.objects if document["kind"] in _SERVED_KINDS]
-    _write(folder / "served.yaml", [*existing, *cluster.endpoint_slices, *conversion["manifests"]])
+    manifests.write(folder, "served", [*existing, *cluster.endpoint_slices, *conversion["manifests"]])
     hosts.write_text(cluster.hosts_file())
-    mocks = Mocks(credentials)
-    client = Client(credentials, mocks)
     try:
-        with _serving(settings, folder), cluster.listening(mocks):
-            for scenario in scenarios:
-                observations = [client.observe(request, scenario.namespace) for request in scenario.requests]
-                result.observations[scenario.name] = observations
-    except ServeError as error:
+        asyncio.run(_observe(settings, scenarios, cluster, credentials, result))
+    except (LoadError, EOFError, ConnectionError) as error:
         result.error = str(error)
     return result

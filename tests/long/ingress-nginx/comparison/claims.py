@@ -3,7 +3,8 @@
 import re
 from pathlib import Path
 
-from comparison.model import Json, Scenario
+from comparison.model import Scenario
+from gateway_testing.data import Json
 
 SOURCE = Path("shared/convert/src/compared.rs")
 

@@ -1,4 +1,7 @@
-"""Sends a request to the proxy on loopback, and describes what the client and the mocks saw."""
+"""Sends a request to the proxy on loopback, and describes what the client and the mocks saw.
+
+It uses a blocking socket, which can still read a response after the proxy has refused the rest of the body.
+"""
 
 import contextlib
 import http.client
@@ -10,8 +13,9 @@ from dataclasses import replace
 from cryptography import x509
 
 from comparison.credentials import Credentials
-from comparison.mocks import COOKIES, Hit, Mocks, joined
+from comparison.mocks import COOKIES, Hit, Mocks
 from comparison.model import NO_RESPONSE, PLACEHOLDER, Observation, Request
+from gateway_testing.net.message import joined
 
 # It only ends a request that hangs.
 TIMEOUT_SECONDS = 30

@@ -6,7 +6,8 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 
 from comparison.differences import Difference, is_served
-from comparison.model import Json, Observation, Request
+from comparison.model import Observation, Request
+from gateway_testing.data import Json
 
 _REDIRECT = "status 30?>*, status *>30?, location"
 _ADDRESS = "sent x-real-ip, sent x-forwarded-for, sent x-original-forwarded-for, asked x-real-ip, asked x-forwarded-for"

@@ -1,17 +1,13 @@
 """The backends and the auth service. They keep each request that they get."""
 
-import contextlib
-import http.client
-import select
-import socket
-import ssl
+import asyncio
 from dataclasses import dataclass, field
-from io import BufferedIOBase
 from weakref import WeakKeyDictionary
 
 from comparison.credentials import Credentials
-
-Headers = list[tuple[str, str]]
+from gateway_testing.net import http1, http2
+from gateway_testing.net.message import Headers, Message, joined
+from gateway_testing.net.stream import Stream
 
 # The names of the cookies that the mocks set.
 COOKIES = ("renewed", "app")
@@ -20,12 +16,6 @@ COOKIES = ("renewed", "app")
 SLOW_SECONDS = 3
 
 _TLS_HANDSHAKE = b"\x16"
-
-# HTTP/2 frames (RFC 9113), and an entry of HPACK's static table.
-_HEADERS_FRAME = 1
-_SETTINGS_AND_ACK = bytes.fromhex("000000 04 00 00000000  000000 04 01 00000000")
-_LAST_HEADERS = bytes.fromhex("000001 01 05")
-_STATUS_200 = b"\x88"
 
 
 @dataclass(frozen=True)
@@ -48,14 +38,6 @@ class Hit:
     # What the connection and the request line show.
     facts: dict[str, str]
     headers: dict[str, str] = field(default_factory=dict)
-
-
-def joined(headers: Headers) -> dict[str, str]:
-    result: dict[str, str] = {}
-    for name, value in headers:
-        key = name.lower()
-        result[key] = f"{result[key]},{value}" if key in result else value
-    return result
 
 
 def _auth_response(method: str, target: str, headers: dict[str, str]) -> tuple[int, Headers]:
@@ -99,15 +81,13 @@ def _backend_response(headers: dict[str, str]) -> tuple[int, Headers]:
     return int(wish) if wish.isdigit() else 200, []
 
 
-def _body_size(reader: BufferedIOBase, headers: dict[str, str]) -> int:
-    if headers.get("transfer-encoding") != "chunked":
-        return len(reader.read(int(headers.get("content-length", 0))))
-    total = 0
-    while size := int(reader.readline(), 16):
-        total += len(reader.read(size))
-        reader.readline()
-    reader.readline()
-    return total
+async def _sends_more(stream: Stream) -> bool:
+    """Whether the proxy sends more before a slow backend responds. Raises EOFError if it closes the connection."""
+    try:
+        await asyncio.wait_for(stream.peek(1), SLOW_SECONDS)
+    except asyncio.TimeoutError:
+        return False
+    return True
 
 
 class Mocks:
@@ -120,53 +100,40 @@ class Mocks:
     def _keep_server_name(self, connection: object, name: str | None, _context: object) -> None:
         self._server_names[connection] = name or "no server name"
 
-    def serve(self, connection: socket.socket, place: Place) -> None:
-        """Responds, with or without TLS, until the proxy closes the connection."""
-        # A proxy may close a connection at any point. The hits show how far it got.
-        with contextlib.suppress(OSError, ValueError), connection:
-            if connection.recv(1, socket.MSG_PEEK) != _TLS_HANDSHAKE:
-                self._exchange(connection, place, {})
+    async def serve(self, place: Place, stream: Stream) -> None:
+        """Responds, with or without TLS, until the proxy closes the connection. The hits show how far it got."""
+        facts = {}
+        if await stream.peek(1) == _TLS_HANDSHAKE:
+            await stream.start_tls(self._context)
+        if stream.tls:
+            certificate = "a client certificate" if stream.tls.getpeercert() else "no client certificate"
+            facts["tls"] = f"{self._server_names[stream.tls]}, {certificate}"
+
+        async def respond_to_http2(_: Message) -> Message:
+            self.hits.append(Hit(place, facts | {"version": "HTTP/2.0"}))
+            return Message([(":status", "200")])
+
+        if await stream.peek(4) == b"PRI ":
+            await http2.serve(stream, respond_to_http2, {})
+        else:
+            await self._serve_http1(stream, place, facts)
+
+    async def _serve_http1(self, stream: Stream, place: Place, facts: dict[str, str]) -> None:
+        while True:
+            request = await http1.read_request_head(stream)
+            method, target = request.get(":method"), request.get(":path")
+            headers = joined([(name, value) for name, value in request.headers if not name.startswith(":")])
+            hit = Hit(place, facts | {"method": method, "path": target, "version": f"HTTP/{request.version}"}, headers)
+            self.hits.append(hit)
+            if size := len((await http1.read_body(stream, request)).body):
+                hit.facts["body size"] = str(size)
+
+            if place.is_auth:
+                status, response = _auth_response(method, target, headers)
+            elif headers.get("x-mock") == "slow" and await _sends_more(stream):
                 return
-            with self._context.wrap_socket(connection, server_side=True) as secured:
-                self._exchange(secured, place, {"tls": self._describe(secured)})
-
-    def _describe(self, connection: ssl.SSLSocket) -> str:
-        certificate = "a client certificate" if connection.getpeercert() else "no client certificate"
-        return f"{self._server_names[connection]}, {certificate}"
-
-    def _exchange_http2(self, connection: socket.socket, reader: BufferedIOBase, hit: Hit) -> None:
-        """Responds to each stream with 200, and decodes no header."""
-        reader.read(len(b"\r\nSM\r\n\r\n"))
-        connection.sendall(_SETTINGS_AND_ACK)
-        while head := reader.read(9):
-            reader.read(int.from_bytes(head[:3], "big"))
-            if head[3] == _HEADERS_FRAME:
-                self.hits.append(hit)
-                connection.sendall(_LAST_HEADERS + head[5:] + _STATUS_200)
-
-    def _exchange(self, connection: socket.socket, place: Place, facts: dict[str, str]) -> None:
-        with connection.makefile("rb") as reader:
-            while line := reader.readline().decode("latin-1").strip():
-                method, _, rest = line.partition(" ")
-                target, _, version = rest.rpartition(" ")
-                if version == "HTTP/2.0":
-                    self._exchange_http2(connection, reader, Hit(place, facts | {"version": version}))
-                    return
-                headers = joined(http.client.parse_headers(reader).items())
-                hit = Hit(place, facts | {"method": method, "path": target, "version": version}, headers)
-                self.hits.append(hit)
-                if size := _body_size(reader, headers):
-                    hit.facts["body size"] = str(size)
-
-                if place.is_auth:
-                    status, response = _auth_response(method, target, headers)
-                elif headers.get("x-mock") == "slow" and select.select([connection], [], [], SLOW_SECONDS)[0]:
-                    return
-                else:
-                    status, response = _backend_response(headers)
-                if status not in (101, 204):
-                    response.append(("Content-Length", "0"))
-                lines = [f"HTTP/1.1 {status} Mock", *(f"{name}: {value}" for name, value in response), "", ""]
-                connection.sendall("\r\n".join(lines).encode())
-                if status == 101 or version == "HTTP/1.0" or headers.get("connection") == "close":
-                    return
+            else:
+                status, response = _backend_response(headers)
+            http1.write_response(stream, Message([(":status", str(status)), *response]))
+            if status == 101 or request.version == "1.0" or headers.get("connection") == "close":
+                return

@@ -2,9 +2,8 @@
 
 import hashlib
 from dataclasses import dataclass
-from typing import Any
 
-Json = dict[str, Any]
+from gateway_testing.data import Json
 
 # What one request showed, by field: `status`, `backend`, `path`, and the headers as `sent NAME` (at the backend),
 # `asked NAME` (at the auth service) and `got NAME` (at the client).

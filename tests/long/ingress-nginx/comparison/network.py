@@ -1,19 +1,19 @@
 """A private network that stands in for the cluster's: addresses, DNS names and listening mocks."""
 
+import asyncio
 import contextlib
 import ctypes
+import functools
 import os
-import selectors
-import socket
 import subprocess
-import threading
-from collections.abc import Iterator
+from collections.abc import AsyncIterator
 from ipaddress import IPv4Address
 from pathlib import Path
 
 from comparison import objects
 from comparison.mocks import Mocks, Place
-from comparison.model import Json
+from gateway_testing.data import Json
+from gateway_testing.net.server import accepting
 
 _NEW_MOUNTS = 0x00020000
 _NEW_USERS = 0x10000000
@@ -104,27 +104,11 @@ class Cluster:
     def hosts_file(self) -> str:
         return "127.0.0.1 localhost\n" + "".join(f"{address} {name}\n" for name, address in self._names.items())
 
-    @contextlib.contextmanager
-    def listening(self, mocks: Mocks) -> Iterator[None]:
+    @contextlib.asynccontextmanager
+    async def listening(self, mocks: Mocks) -> AsyncIterator[None]:
         """Envoy has the ports 80 and 443 of all addresses. With SO_REUSEPORT, a mock takes them for its own."""
         with contextlib.ExitStack() as stack:
-            selector = stack.enter_context(selectors.DefaultSelector())
-            for address, place in self._places.items():
-                server = stack.enter_context(socket.create_server(address, reuse_port=True))
-                selector.register(server, selectors.EVENT_READ, (server, place))
-            stop, stopped = socket.socketpair()
-            selector.register(stack.enter_context(stopped), selectors.EVENT_READ)
-            acceptor = threading.Thread(target=_accept, args=(selector, mocks))
-            acceptor.start()
-            stack.callback(acceptor.join)
-            with stop:
-                yield
-
-
-def _accept(selector: selectors.BaseSelector, mocks: Mocks) -> None:
-    while True:
-        for key, _ in selector.select():
-            if key.data is None:
-                return
-            server, place = key.data
-            threading.Thread(target=mocks.serve, args=(server.accept()[0], place), daemon=True).start()
+            for (address, port), place in self._places.items():
+                accept = accepting(functools.partial(mocks.serve, place))
+                stack.callback((await asyncio.start_server(accept, address, port, reuse_port=True)).close)
+            yield

@@ -2,7 +2,8 @@
 
 import re
 
-from comparison.model import PLACEHOLDER, PREFIX, Json
+from comparison.model import PLACEHOLDER, PREFIX
+from gateway_testing.data import Json
 
 CONTROLLER_NAMESPACE = "ingress-nginx"
 CONTROLLER_NAME = "ingress-nginx-controller"

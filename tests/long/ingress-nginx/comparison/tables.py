@@ -11,7 +11,8 @@ from typing import Any
 import yaml
 
 from comparison import objects
-from comparison.model import PLACEHOLDER, PREFIX, Json, Request, Scenario, key_of, namespace_of
+from comparison.model import PLACEHOLDER, PREFIX, Request, Scenario, key_of, namespace_of
+from gateway_testing.data import Json
 
 FOLDER = Path(__file__).resolve().parent.parent / "scenarios"
 

@@ -7,7 +7,8 @@ from comparison import differences, excuses
 from comparison.batch import Result
 from comparison.differences import Difference
 from comparison.excuses import Note
-from comparison.model import Json, Observation, Request, Scenario, key_of
+from comparison.model import Observation, Request, Scenario, key_of
+from gateway_testing.data import Json
 
 
 class Outcome(enum.Enum):

@@ -6,7 +6,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from traffic.generator import Tally
+from gateway_testing.traffic import Tally
 
 from .clients import RESPONSE_SECONDS, Failure, FailureKind, count_failures, start_clients
 from .commands import CONTROL_PLANE, CheckError, attempt

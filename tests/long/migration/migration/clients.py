@@ -6,8 +6,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 
-from traffic.connection import Connection, NoResponse
-from traffic.generator import Tally, Traffic
+from gateway_testing.net.connection import Connection, NoResponse
+from gateway_testing.net.message import request
+from gateway_testing.traffic import Tally, Traffic
 
 PAUSE_SECONDS = 0.1
 RESPONSE_SECONDS = 10
@@ -49,9 +50,9 @@ def connect(client: Client, address: str) -> Connection:
     return Connection(address, client.port, RESPONSE_SECONDS, client.tls)
 
 
-def send(client: Client, connection: Connection, path: str = "/") -> Failure | None:
+async def send(client: Client, connection: Connection, path: str = "/") -> Failure | None:
     """Sends one request, and returns None if it gets the expected response."""
-    response = connection.get(path, {"Host": client.host, **client.headers})
+    response = await connection.send(request(client.host, path, client.headers))
     if isinstance(response, NoResponse):
         return Failure(f"{client.name}: {response.error!r}")
     if not client.keep_alive:
@@ -69,7 +70,7 @@ def send(client: Client, connection: Connection, path: str = "/") -> Failure | N
 def start_clients(clients: Sequence[Client], address: str) -> Traffic[Failure]:
     traffic: Traffic[Failure] = Traffic(PAUSE_SECONDS)
     for client in clients:
-        traffic.start_client(client.name, functools.partial(send, client, connect(client, address)))
+        traffic.start_client(client.name, connect(client, address), functools.partial(send, client))
     return traffic
 
 

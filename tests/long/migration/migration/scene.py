@@ -1,43 +1,25 @@
 """The Gateway, routes and policies of the test, and their clients."""
 
+import asyncio
 import base64
+import dataclasses
 import hashlib
-import hmac
 import json
 import ssl
 from pathlib import Path
 from string import Template
 
-import wasmtime
+from gateway_testing.mocks import credentials, services
 
 from .clients import Client, connect, send
 from .commands import FOLDER, ensure, eventually, get, kubectl, run
 
 NAMESPACE = "shop"
-JWT_KEY = b"the key that signs the tokens of this test"
-
-# A proxy-wasm filter that adds the request header `x-wasm: wasm-ran`.
-WASM = bytes(
-    wasmtime.wat2wasm("""(module
-  (import "env" "proxy_add_header_map_value" (func $add (param i32 i32 i32 i32 i32) (result i32)))
-  (memory (export "memory") 1)
-  (data (i32.const 0) "x-wasmwasm-ran")
-  (func (export "proxy_abi_version_0_2_1"))
-  (func (export "proxy_on_memory_allocate") (param i32) (result i32) (i32.const 1024))
-  (func (export "proxy_on_context_create") (param i32 i32))
-  (func (export "proxy_on_request_headers") (param i32 i32 i32) (result i32)
-    (drop (call $add (i32.const 0) (i32.const 0) (i32.const 6) (i32.const 6) (i32.const 8)))
-    (i32.const 0)))""")
-)
-
-
-def _base64url(data: bytes) -> str:
-    return base64.urlsafe_b64encode(data).decode().rstrip("=")
+WASM = services.wasm_module("wasm-ran")
 
 
 def _bearer(subject: str) -> dict[str, str]:
-    signed = ".".join(_base64url(json.dumps(part).encode()) for part in ({"alg": "HS256"}, {"sub": subject}))
-    return {"Authorization": f"Bearer {signed}.{_base64url(hmac.digest(JWT_KEY, signed.encode(), 'sha256'))}"}
+    return {"Authorization": f"Bearer {credentials.token(sub=subject)}"}
 
 
 def _apply(name: str, **variables: str) -> None:
@@ -66,10 +48,11 @@ def address() -> str:
 
 def expect(client: Client, address: str, path: str = "/") -> None:
     """Waits until the client gets its response many times in a row, so that each proxy has served it."""
+    once = dataclasses.replace(client, keep_alive=False)
 
     def check() -> None:
         for _ in range(20):
-            failure = send(client, connect(client, address), path)
+            failure = asyncio.run(send(once, connect(once, address), path))
             ensure(not failure, failure.description if failure else "")
 
     eventually(f"the response to client '{client.name}'", check)
@@ -89,7 +72,7 @@ def create_routes(address: str, work: Path) -> list[Client]:
     host = f"[{address}]" if ":" in address else address
     _apply(
         "routes.yaml",
-        JWT_KEY=_base64url(JWT_KEY),
+        JWKS=credentials.key_set(),
         WASM_URL=f"http://{host}/filter.wasm",
         WASM_HASH=hashlib.sha256(WASM).hexdigest(),
     )

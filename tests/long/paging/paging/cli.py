@@ -2,20 +2,20 @@
 
 import argparse
 import asyncio
-import resource
 import shutil
 import tempfile
 import time
 from pathlib import Path
 from random import Random
 
+from gateway_testing import manifests
+from gateway_testing.agent import Agent, Profile
+from gateway_testing.machine import raise_file_limit
 from paging import clients, gates, objects, pages, prometheus, queries
 from paging.backends import Backend
 from paging.plan import Behavior, Plan, generate
 from paging.run import Run, Target
 from paging.truth import Record
-from pairs.agent import Agent
-from pairs.cases import Profile
 
 FIRST_BACKEND_PORT = 21000
 
@@ -24,12 +24,11 @@ async def _install(plan: Plan, folder: Path) -> dict[str, Backend]:
     behaviors = {route.service: Behavior.HEALTHY for route in plan.routes}
     behaviors |= {change.new_service: change.behavior for change in plan.changes}
     backends = {name: Backend(port) for port, name in enumerate(behaviors, FIRST_BACKEND_PORT)}
-    shared = objects.gateway()
+    shared = manifests.gateway(objects.GATEWAY_PORT)
     for name, backend in backends.items():
         await backend.behave(behaviors[name])
-        shared += objects.service(name, backend.port)
-    (folder / "objects").mkdir()
-    objects.write(folder, "shared", shared)
+        shared += map(manifests.complete, objects.service(name, backend.port))
+    manifests.write(folder, "shared", shared)
     for route in plan.routes:
         objects.write(folder, route.name, [objects.http_route(route)])
     return backends
@@ -95,8 +94,7 @@ def _parse() -> argparse.Namespace:
 
 def main() -> int:
     arguments = _parse()
-    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+    raise_file_limit()
     evidence = arguments.evidence / f"{time.strftime('%Y%m%d-%H%M%S')}-{arguments.rate}"
     evidence.mkdir(parents=True)
     with tempfile.TemporaryDirectory() as folder:

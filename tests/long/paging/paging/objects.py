@@ -1,23 +1,14 @@
 """The manifests of a run."""
 
-import json
 from pathlib import Path
 
+from gateway_testing import manifests
+from gateway_testing.data import Json
+from gateway_testing.manifests import complete
 from paging.plan import Change, Edit, Route
-from pairs.data import Json
-from pairs.manifests import ENVOY_GATEWAY, complete
 
 GATEWAY_PORT = 20080
 ENDPOINT_ADDRESSES = ["127.0.1.1", "127.0.1.2"]
-
-
-def gateway() -> list[Json]:
-    listener = {"name": "http", "protocol": "HTTP", "port": GATEWAY_PORT}
-    controller = f"{ENVOY_GATEWAY}/gatewayclass-controller"
-    return [
-        {"kind": "GatewayClass", "name": "ours", "spec": {"controllerName": controller}},
-        {"kind": "Gateway", "name": "edge", "spec": {"gatewayClassName": "ours", "listeners": [listener]}},
-    ]
 
 
 def service(name: str, port: int) -> list[Json]:
@@ -63,6 +54,4 @@ def changed_route(change: Change) -> Json:
 
 
 def write(folder: Path, name: str, objects: list[Json]) -> None:
-    draft = folder / f"{name}.yaml"
-    draft.write_text("\n---\n".join(json.dumps(complete(item)) for item in objects))
-    draft.rename(folder / "objects" / draft.name)
+    manifests.write(folder, name, map(complete, objects))

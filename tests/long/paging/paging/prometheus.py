@@ -2,15 +2,17 @@
 
 import asyncio
 import contextlib
-import http.client
 import json
 from collections.abc import AsyncIterator
 from pathlib import Path
 
-from pairs.data import Json
+from gateway_testing.data import Json
+from gateway_testing.net.connection import Connection
+from gateway_testing.net.message import request
 
 RULES = Path(__file__).resolve().parents[4] / "agent/monitoring/alerts.yaml"
-ADDRESS = "127.0.0.1:20090"
+PORT = 20090
+ADDRESS = f"127.0.0.1:{PORT}"
 METRICS_ADDRESS = "127.0.0.1:20091"
 
 
@@ -30,7 +32,7 @@ async def running(binary: Path, folder: Path) -> AsyncIterator[None]:
             await asyncio.sleep(1)
             if process.returncode is not None:
                 raise RuntimeError(f"Prometheus did not start: see {log.name}")
-            with contextlib.suppress(ConnectionError, json.JSONDecodeError):
+            with contextlib.suppress(ConnectionError, EOFError, json.JSONDecodeError):
                 await firing_alerts()
                 break
         yield
@@ -41,10 +43,7 @@ async def running(binary: Path, folder: Path) -> AsyncIterator[None]:
 
 
 async def firing_alerts() -> list[Json]:
-    def read() -> bytes:
-        with contextlib.closing(http.client.HTTPConnection(ADDRESS, timeout=60)) as connection:
-            connection.request("GET", "/api/v1/alerts")
-            return connection.getresponse().read()
-
-    alerts = json.loads(await asyncio.to_thread(read))["data"]["alerts"]
+    with contextlib.closing(Connection("127.0.0.1", PORT, 60)) as connection:
+        reply = await connection.exchange(request(ADDRESS, "/api/v1/alerts"))
+    alerts = json.loads(reply.body)["data"]["alerts"]
     return [alert for alert in alerts if alert["state"] == "firing"]

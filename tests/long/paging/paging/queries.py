@@ -4,9 +4,9 @@ import asyncio
 import json
 import time
 
+from gateway_testing.data import Json
 from paging.run import Run, Target
 from paging.truth import clock
-from pairs.data import Json
 
 PAUSE_SECONDS = 4
 # Explaining every false row of a query would delay the next queries.

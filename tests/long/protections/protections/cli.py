@@ -2,21 +2,15 @@
 
 import argparse
 import functools
-import logging
 import re
 import tempfile
 import time
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
-from pairs.cases import Profile
+from gateway_testing.agent import Profile
 from protections import credentials, rounds, variants
 from protections.rounds import Round
-
-
-def _quiet() -> None:
-    """aioquic logs each failed handshake, which many clients cause on purpose."""
-    logging.getLogger("quic").setLevel(logging.CRITICAL)
 
 
 def main() -> int:
@@ -34,7 +28,7 @@ def main() -> int:
     passed = True
     with (
         tempfile.TemporaryDirectory(prefix="protections-") as folder,
-        ProcessPoolExecutor(arguments.jobs, initializer=_quiet) as pool,
+        ProcessPoolExecutor(arguments.jobs) as pool,
     ):
         variables = credentials.generate(Path(folder))
         all_rounds = []

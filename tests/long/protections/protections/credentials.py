@@ -3,16 +3,12 @@
 import base64
 import hashlib
 import json
-from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
 import wasmtime
 from cryptography import x509
-from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, load_pem_private_key
 
-from pairs.mocks import credentials, services
+from gateway_testing.mocks import certificates, credentials, services
 
 # A proxy-wasm filter that crashes on each request.
 CRASHING_WASM = bytes(
@@ -33,40 +29,26 @@ OTHER_NAMES: list[x509.GeneralName] = [
 ]
 
 
-def _issue(
-    folder: Path, name: str, ca_key: ec.EllipticCurvePrivateKey | None, names: list[x509.GeneralName], days: int = 300
-) -> x509.Certificate:
-    """Writes `NAME.pem`. Without `ca_key`, the certificate is self-signed."""
-    key, now = ec.generate_private_key(ec.SECP256R1()), datetime.now(timezone.utc)
-    subject = x509.Name.from_rfc4514_string(f"CN={name}")
-    issuer = x509.Name.from_rfc4514_string("CN=ca") if ca_key else subject
-    start, end = now - timedelta(2), now + timedelta(days)
-    builder = x509.CertificateBuilder(issuer, subject, key.public_key(), x509.random_serial_number(), start, end)
-    builder = builder.add_extension(x509.BasicConstraints(ca_key is None, None), critical=True)
-    builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)
-    certificate = builder.sign(ca_key or key, hashes.SHA256())
-    private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-    (folder / f"{name}.pem").write_bytes(certificate.public_bytes(Encoding.PEM) + private)
-    return certificate
-
-
 def _encoded(part: dict[str, str]) -> str:
     return base64.urlsafe_b64encode(json.dumps(part).encode()).decode().rstrip("=")
 
 
 def generate(folder: Path) -> dict[str, str]:
-    """Writes the certificates, also those of the feature pairs, and returns the variables for the variants."""
+    """Writes the certificates, also those of the samples, and returns the variables for the variants."""
     variables = credentials.generate(folder) | services.variables()
-    ca_key = load_pem_private_key(variables["CA_KEY"].encode(), None)
-    assert isinstance(ca_key, ec.EllipticCurvePrivateKey)
-    _issue(folder, "expired", ca_key, [CLIENT_NAME], days=-1)
-    _issue(folder, "named", ca_key, OTHER_NAMES)
-    self_signed = _issue(folder, "self-signed", None, [CLIENT_NAME])
+    ca = certificates.load(variables["CA_CERT"], variables["CA_KEY"])
+    issued = {
+        "expired": certificates.issue("expired", ca, [CLIENT_NAME], days=-1),
+        "named": certificates.issue("named", ca, OTHER_NAMES),
+        "self-signed": certificates.issue("self-signed", None, [CLIENT_NAME]),
+    }
+    for name, identity in issued.items():
+        (folder / f"{name}.pem").write_text(identity.pem + identity.key_pem)
 
     header, claims, _ = variables["TOKEN"].split(".")
     return variables | {
-        "OTHER_CA_CERT": self_signed.public_bytes(Encoding.PEM).decode(),
-        "SELF_SIGNED_HASH": self_signed.fingerprint(hashes.SHA256()).hex(),
+        "OTHER_CA_CERT": issued["self-signed"].pem,
+        "SELF_SIGNED_HASH": issued["self-signed"].fingerprint,
         "FORGED_TOKEN": f"{header}.{claims}.{variables['GUEST_TOKEN'].split('.')[2]}",
         "UNSIGNED_TOKEN": f"{_encoded({'alg': 'none'})}.{claims}.",
         "EXPIRED_TOKEN": credentials.token(exp=1_000_000_000),

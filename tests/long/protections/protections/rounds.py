@@ -8,16 +8,16 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from pairs import agent, observation
-from pairs.batch import MOCK_PORTS, free_ports
-from pairs.cases import Profile
-from pairs.client import Client
-from pairs.data import Json, Variables, substitute
-from pairs.features import Step
-from pairs.mocks.servers import Servers
-from pairs.net import http1
-from pairs.net.message import Message, response
-from pairs.net.stream import Stream
+from gateway_testing import agent, manifests
+from gateway_testing.agent import Profile
+from gateway_testing.client import Client
+from gateway_testing.data import Json, Variables, substitute
+from gateway_testing.machine import MOCK_PORTS, free_ports
+from gateway_testing.mocks.servers import Servers
+from gateway_testing.net import http1, server
+from gateway_testing.net.stream import Stream
+from gateway_testing.samples import observation
+from gateway_testing.samples.features import Step
 from protections import variants
 from protections.credentials import CRASHING_WASM
 from protections.variants import Placed, Variant
@@ -41,15 +41,6 @@ class Round:
 
     def __str__(self) -> str:
         return f"{self.envoy.name} {'with' if self.slots else 'without'} filter slots, {self.profile.value}"
-
-
-async def _serve_crashing_wasm(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    async def respond(_: Message) -> Message:
-        return response(200, body=CRASHING_WASM)
-
-    with contextlib.closing(Stream(reader, writer)) as stream:
-        with contextlib.suppress(EOFError, OSError, asyncio.CancelledError):
-            await http1.serve(stream, respond)
 
 
 async def _hold_connection(client: Client, stack: contextlib.ExitStack) -> None:
@@ -79,9 +70,9 @@ class _Clients:
         """The admitted clients come first. They show that the variant is served, and use up its rate limit."""
         variant = placed.variant
         async with self._slots:
-            for server, requests in (("main", variant.admitted), ("second", variant.admitted_by_second)):
+            for backend, requests in (("main", variant.admitted), ("second", variant.admitted_by_second)):
                 for request in requests:
-                    await self._send(placed, request, {"status": 200, "backend": {"server": server}})
+                    await self._send(placed, request, {"status": 200, "backend": {"server": backend}})
             for status, requests in variant.refused.items():
                 for request in requests:
                     await self._send(placed, request, {"status": status, "backend": None})
@@ -111,13 +102,11 @@ async def _run(settings: Round, selected: list[Variant], folder: Path, first_por
     shared_port = first_port + MOCK_PORTS
     # Nothing listens on `DOWN`.
     own_ports = {"CRASHING": shared_port - 1, "DOWN": shared_port - 2}
-    wasm_server = await asyncio.start_server(_serve_crashing_wasm, "127.0.0.1", own_ports["CRASHING"])
+    wasm_server = await server.start_fixed(own_ports["CRASHING"], body=CRASHING_WASM)
     async with servers.running(folder, first_port):
         variables = {**settings.variables, **servers.variables, **own_ports}
         all_placed = variants.place(selected, shared_port)
-        (folder / "objects").mkdir()
-        documents = map(json.dumps, variants.objects(all_placed, variables))
-        (folder / "objects/all.yaml").write_text("\n---\n".join(documents))
+        manifests.write(folder, "all", variants.objects(all_placed, variables))
 
         clients = _Clients(settings, servers, variables)
         flags = {"FilterSlots": settings.slots}

@@ -5,9 +5,10 @@ from pathlib import Path
 
 import yaml
 
-from pairs import manifests
-from pairs.cases import Site
-from pairs.data import Json, Variables, substitute
+from gateway_testing import manifests
+from gateway_testing.data import Json, Variables, substitute
+from gateway_testing.samples import sites
+from gateway_testing.samples.cases import Site
 
 FOLDER = Path(__file__).parent.parent / "variants"
 # The headers that the mock authorizer and the mock processor set.
@@ -93,7 +94,7 @@ def _gateway(placed: Placed) -> Json:
 
 
 def _route_objects(sample: Json, variables: Variables) -> list[Json]:
-    objects = [substitute(short, variables) for short in manifests.site_objects(Site("a", [], sample, {}))]
+    objects = [substitute(short, variables) for short in sites.objects(Site("a", [], sample, {}))]
     for short in objects:
         if short["kind"] == "TCPRoute":
             del short["spec"]["hostnames"]
@@ -114,7 +115,7 @@ def objects(all_placed: list[Placed], variables: Variables) -> list[Json]:
             sample = second | {"rule": second.get("rule", {}) | {"matches": SECOND_MATCHES}}
             shorts += _route_objects(sample, known | {"ID": f"{placed.identifier}-second", "MAIN": known["SECOND"]})
 
-    shared = manifests.shared(variables)
+    shared = sites.shared_objects(variables)
     for item in list(shared):
         if item["kind"] == "EnvoyProxy":
             spec = item["spec"] | {"filterOrder": REORDERED}

@@ -1,9 +1,11 @@
 """The requests that the benchmark sends through the Gateway."""
 
+import asyncio
 import contextlib
 
-from traffic.connection import Connection, NoResponse
-from traffic.generator import Traffic
+from gateway_testing.net.connection import Connection, NoResponse
+from gateway_testing.net.message import request
+from gateway_testing.traffic import Traffic
 
 PORT = 80
 PROBE_TIMEOUT_SECONDS = 2
@@ -13,26 +15,34 @@ STEADY_PAUSE_SECONDS = 0.005
 
 def get(address: str, host: str, port: int = PORT) -> tuple[int, str | None]:
     """Sends one request on a new connection. Returns the status and the x-bench header, or 0 and the error."""
-    with contextlib.closing(Connection(address, port, PROBE_TIMEOUT_SECONDS)) as connection:
-        response = connection.get("/", {"Host": host})
+    response = asyncio.run(Connection(address, port, PROBE_TIMEOUT_SECONDS).send_once(request(host)))
     if isinstance(response, NoResponse):
-        return 0, str(response.error)
-    return response.status, response.header("x-bench")
+        return 0, repr(response.error)
+    return response.status, response.get("x-bench") or None
+
+
+async def failure_of_request(connection: Connection, route: int) -> str | None:
+    """Any result but 200 is a failure."""
+    response = await connection.send(request(f"r{route}.example.com"))
+    if isinstance(response, NoResponse):
+        return "no response"
+    return None if response.status == 200 else f"status {response.status}"
+
+
+async def failures_of_routes(connection: Connection, routes: range) -> int:
+    """Sends one request to each route, and closes the connection."""
+    with contextlib.closing(connection):
+        return sum([await failure_of_request(connection, route) is not None for route in routes])
 
 
 def start_steady_client(address: str) -> Traffic[str]:
-    """Sends requests to a route that does not change. Any result but 200 is a failure, and closes the connection."""
-    connection = Connection(address, PORT, STEADY_TIMEOUT_SECONDS)
+    """Sends requests to a route that does not change. A failure closes the connection."""
 
-    def send() -> str | None:
-        response = connection.get("/", {"Host": "r0.example.com"})
-        if isinstance(response, NoResponse):
-            return "no response"
-        if response.status != 200:
+    async def send(connection: Connection) -> str | None:
+        if failure := await failure_of_request(connection, 0):
             connection.close()
-            return f"status {response.status}"
-        return None
+        return failure
 
     traffic: Traffic[str] = Traffic(STEADY_PAUSE_SECONDS)
-    traffic.start_client("steady", send)
+    traffic.start_client("steady", Connection(address, PORT, STEADY_TIMEOUT_SECONDS), send)
     return traffic

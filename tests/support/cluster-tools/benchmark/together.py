@@ -12,8 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-from traffic import wrk
-
+from . import wrk
 from .arguments import positive
 from .fleet import Proxy, find_fleet, gateway_address
 from .usage import cpu, main_thread_cpu

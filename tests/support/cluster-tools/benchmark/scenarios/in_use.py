@@ -1,17 +1,17 @@
 """An installation in use: HTTPS, a policy on every tenth route, and traffic on all routes."""
 
-import contextlib
+import asyncio
 import itertools
 import statistics
 import subprocess
 import sys
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from traffic.connection import Connection, NoResponse
-from traffic.generator import Traffic
+from gateway_testing.net.connection import Connection
+from gateway_testing.traffic import Traffic
 
+from ..clients import failure_of_request, failures_of_routes
 from ..fleet import Proxy
 from ..usage import cpu, pids, rss, working_set
 from .secured import connect, secured_routes
@@ -22,30 +22,20 @@ CONNECTIONS_PER_PROXY = 8
 QUERIES = 3
 
 
-def failure_of_request(connection: Connection, route: int) -> str | None:
-    response = connection.get("/", {"Host": f"r{route}.example.com"})
-    if isinstance(response, NoResponse):
-        return "no response"
-    return None if response.status == 200 else f"status {response.status}"
-
-
-def warm_up(proxy: Proxy, routes: range) -> None:
+async def warm_up(clients: list[tuple[Proxy, range]]) -> None:
     """A route's first request creates its statistics. The scenario `first_requests` measures that."""
-    with contextlib.closing(connect(proxy)) as connection:
-        for route in routes:
-            failure_of_request(connection, route)
+    await asyncio.gather(*(failures_of_routes(connect(proxy), routes) for proxy, routes in clients))
 
 
 def start_client(traffic: Traffic[str], proxy: Proxy, routes: range, interval_s: float) -> None:
-    connection = connect(proxy)
     schedule = zip(itertools.count(time.monotonic(), interval_s), itertools.cycle(routes))
 
-    def send() -> str | None:
+    async def send(connection: Connection) -> str | None:
         due, route = next(schedule)
-        time.sleep(max(0, due - time.monotonic()))
-        return failure_of_request(connection, route)
+        await asyncio.sleep(due - time.monotonic())
+        return await failure_of_request(connection, route)
 
-    traffic.start_client(proxy.address, send)
+    traffic.start_client(proxy.address, connect(proxy), send)
 
 
 def time_status(plugin: Path, processes: list[int]) -> Figures:
@@ -71,8 +61,7 @@ def in_use(setup: Setup) -> Figures:
         count = min(CONNECTIONS_PER_PROXY, setup.routes)
         clients = [(proxy, range(first, setup.routes, count)) for proxy in fleet.proxies for first in range(count)]
         print("sending each route its first request", file=sys.stderr)
-        with ThreadPoolExecutor(len(clients)) as pool:
-            list(pool.map(lambda client: warm_up(*client), clients))
+        asyncio.run(warm_up(clients))
 
         print(f"sending requests for {setup.traffic_seconds} s", file=sys.stderr)
         processes, envoys = pids(setup.process), fleet.envoys()

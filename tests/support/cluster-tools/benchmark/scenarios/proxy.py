@@ -1,6 +1,6 @@
 """What the control plane's configuration costs Envoy."""
 
-import contextlib
+import asyncio
 import os
 import signal
 import statistics
@@ -9,9 +9,11 @@ import sys
 import time
 from dataclasses import dataclass
 
-from traffic import wrk
-from traffic.connection import Connection, NoResponse
+from gateway_testing.net.connection import Connection, NoResponse
+from gateway_testing.net.message import request
 
+from .. import wrk
+from ..clients import failures_of_routes
 from ..fleet import Proxy
 from ..usage import cpu, rss
 from .setup import Figures, Setup, milliseconds_until
@@ -53,11 +55,11 @@ def scrape_once(proxy: Proxy) -> Scrape | None:
     """Prints a warning and returns None if the scrape fails."""
     envoys = proxy.envoys()
     before, started = cpu(envoys), time.monotonic()
-    with contextlib.closing(Connection(proxy.address, METRICS_PORT, TIMEOUT_SECONDS)) as connection:
-        response = connection.get("/stats/prometheus", {})
+    connection = Connection(proxy.address, METRICS_PORT, TIMEOUT_SECONDS)
+    response = asyncio.run(connection.send_once(request(proxy.address, "/stats/prometheus")))
     seconds, used = time.monotonic() - started, cpu(envoys) - before
     if isinstance(response, NoResponse) or response.status != 200:
-        reason = response.error if isinstance(response, NoResponse) else f"status {response.status}"
+        reason = repr(response.error) if isinstance(response, NoResponse) else f"status {response.status}"
         print(f"warning: the scrape of {proxy.address} failed after {seconds:.1f} s: {reason}", file=sys.stderr)
         return None
     return Scrape(used, seconds, sum(1 for line in response.body.splitlines() if line and not line.startswith(b"#")))
@@ -85,12 +87,9 @@ def first_requests(setup: Setup) -> Figures:
     """One proxy gets one request for each route, which creates the route's statistics. Then it is scraped."""
     proxy = one_proxy(setup)
     envoys = proxy.envoys()
-    before, failures = cpu(envoys), 0
-    with contextlib.closing(Connection(proxy.address, proxy.port, TIMEOUT_SECONDS)) as connection:
-        for route in range(setup.routes):
-            response = connection.get("/", {"Host": f"r{route}.example.com"})
-            if isinstance(response, NoResponse) or response.status != 200:
-                failures += 1
+    before = cpu(envoys)
+    connection = Connection(proxy.address, proxy.port, TIMEOUT_SECONDS)
+    failures = asyncio.run(failures_of_routes(connection, range(setup.routes)))
     figures: Figures = {
         "envoy_cpu_ms_per_request": round((cpu(envoys) - before) / setup.routes * 1e3, 2),
         "envoy_rss_mib": round(rss(envoys), 1),

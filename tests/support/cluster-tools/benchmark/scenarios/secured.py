@@ -1,5 +1,6 @@
 """Moves the routes to an HTTPS listener, and gives every tenth its own policy."""
 
+import asyncio
 import contextlib
 import ssl
 import subprocess
@@ -7,7 +8,8 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from traffic.connection import Connection, Response
+from gateway_testing.net.connection import Connection
+from gateway_testing.net.message import Message, request
 
 from ..api_server import collection
 from ..fleet import Fleet, Proxy, find_fleet
@@ -55,9 +57,8 @@ def set_listeners(setup: Setup, *listeners: Manifest) -> None:
 
 
 def allows_origin(proxy: Proxy, route: int) -> bool:
-    with contextlib.closing(connect(proxy)) as connection:
-        response = connection.get("/", {"Host": f"r{route}.example.com", "Origin": ORIGIN})
-    return isinstance(response, Response) and response.header("access-control-allow-origin") == ORIGIN
+    response = asyncio.run(connect(proxy).send_once(request(f"r{route}.example.com", headers={"origin": ORIGIN})))
+    return isinstance(response, Message) and response.get("access-control-allow-origin") == ORIGIN
 
 
 @contextlib.contextmanager

@@ -1,1 +1,0 @@
-"""The protocols that the probes and the mock servers speak."""

@@ -1,1 +1,0 @@
-"""Counted traffic for the benchmark and the migration test. Each chooses its requests and decides what a failure is."""

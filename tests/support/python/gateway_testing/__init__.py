@@ -1,0 +1,1 @@
+"""The launcher, the client and the mocks of the Python tests. See README.md."""

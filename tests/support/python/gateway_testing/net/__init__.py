@@ -1,0 +1,1 @@
+"""The protocols that the clients and the mock servers speak."""

@@ -1,0 +1,1 @@
+"""A sample of each feature, with the requests that show its effect."""
