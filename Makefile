@@ -24,7 +24,7 @@ demo: ## Serve examples/quickstart with Envoy and explain two routes
 	ENVOY_BINARY="$$envoy" $(TARGET)/debug/demo
 
 # gateway-tools has no library, so nothing of it is built. It stays selected to keep the features of `--workspace`.
-OTHER_CRATES := 'gateway-agent*' gateway-tls-client kubectl-gateway gateway-plugin-input gateway-tree \
+OTHER_CRATES := 'gateway-agent*' gateway-tls-client gateway-errors kubectl-gateway gateway-plugin-input gateway-tree \
 	gateway-tests gateway-demo gateway-convert gateway-install gateway-proto gateway-probe gateway-shared
 test-fast: ## Run the tests from manifests to xDS and reports; needs no Envoy or other tool ([ONLY=cors])
 	$(THREADS) cargo test --quiet --locked --workspace $(OTHER_CRATES:%=--exclude %) --lib --test pipeline $(ONLY)

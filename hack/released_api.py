@@ -20,6 +20,7 @@ from exports.promises import breaks
 RUSTDOC = Path(__file__).resolve().parent / "exports/rustdoc.sh"
 WORK = Path(os.environ.get("CARGO_TARGET_DIR") or "target").resolve() / "released-api"
 BUILD = WORK / "build"
+COPY = WORK / "source"
 
 
 def cargo(source: Path, *arguments: str) -> str:
@@ -33,7 +34,28 @@ def package_flags(source: Path, package: str) -> list[str]:
     return sorted({f"--package={line.split()[0]}" for line in tree.splitlines() if f"({source}" in line})
 
 
+def copy_working_tree() -> Path:
+    """The copy has the same place and file times in each run, so that Cargo rebuilds only what has changed."""
+    if COPY.exists():
+        shutil.rmtree(COPY)
+    names = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], text=True)
+    for file in map(Path, names.split("\0")):
+        if file.is_file():
+            (COPY / file).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy2(file, COPY / file)
+    return COPY
+
+
+def unhide(source: Path) -> None:
+    """Removes `doc(hidden)`. For a hidden type, rustdoc doesn't say whether it has auto traits such as `Send`."""
+    for file in source.rglob("*.rs"):
+        times = file.stat()
+        file.write_bytes(file.read_bytes().replace(b"doc(hidden)", b"allow(missing_docs)"))
+        os.utime(file, ns=(times.st_atime_ns, times.st_mtime_ns))
+
+
 def document(source: Path, package: str) -> Path:
+    unhide(source)
     output = BUILD / "doc"
     if output.exists():
         shutil.rmtree(output)
@@ -66,7 +88,7 @@ def main(package: str, revision: str) -> None:
         sys.exit(f"error: this clone has no commit {revision}. In a shallow clone, run: git fetch --unshallow")
     released = document_commit(commit.stdout.strip(), package)
     print("reading the API of the working tree", file=sys.stderr)
-    current = document(Path.cwd(), package)
+    current = document(copy_working_tree(), package)
     found, paths = breaks(Workspace(released), Workspace(current), package.replace("-", "_"))
     if found:
         print(*found, sep="\n", flush=True)

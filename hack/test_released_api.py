@@ -21,6 +21,14 @@ pub mod routes {
     pub type Checked<T, E = Cause> = Result<T, E>;
     pub trait Named { fn name(&self) -> &str; }
     impl Route { pub fn new(port: u16) -> Self { Self { port } } }
+    pub struct Series<'i, V> { pub values: &'i [V] }
+    impl<V: Copy> Series<'_, V> { pub fn first(&self) -> Option<V> { None } }
+    impl<'i> Series<'i, u8> { pub fn bytes(&self) -> &'i [u8] { self.values } }
+    pub struct Pair<'a, 'b>(pub &'a u8, pub &'b u8);
+    impl Pair<'_, '_> { pub fn copy(&self) -> Self { todo!() } }
+    impl Default for Pair<'_, '_> { fn default() -> Self { todo!() } }
+    pub fn pick<A, B>(first: A, second: B) -> A { todo!() }
+    pub struct Shared(std::sync::Arc<u8>);
     pub fn check(route: &Route, more: impl Into<Route>) -> Checked<u8> { todo!() }
 }
 pub fn routes() {}
@@ -63,6 +71,7 @@ def compare(crates: dict[str, str], edits: dict[str, str]) -> subprocess.Complet
         root = Path(temporary)
         env = {**os.environ, "CARGO_TARGET_DIR": str(root / "target"), "GIT_CONFIG_GLOBAL": os.devnull}
         write_workspace(root, RELEASED)
+        (root / ".gitignore").write_text("target\n")
         for command in ("init -q", "add .", "-c user.name=test -c user.email=test@example.com commit -qm release"):
             subprocess.run(["git", *command.split()], cwd=root, env=env, check=True)
         write_workspace(root, crates)
@@ -77,10 +86,22 @@ class ReleasedApi(unittest.TestCase):
             "size: usize": "size: usize, used: usize",
             "Checked<u8>": "Result<u8, Reason>",
             "more: impl Into<Route>": "renamed: impl Into<self::Route>",
-            "-> Self": "-> Route",
+            "-> Self { Self": "-> Route { Self",
             "derive(Clone)": "derive(Clone, Debug)",
         }
         result = compare(FOLDED, edits)
+        self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
+
+    def test_hidden_types_and_renamed_parameters_are_no_breaks(self) -> None:
+        edits = {
+            "pub struct Shared": "#[doc(hidden)] pub struct Shared",
+            "'i": "'values",
+            "impl<V: Copy> Series<'_, V>": "impl<'s, W: Copy> Series<'s, W>",
+            "Option<V>": "Option<W>",
+            "impl Pair<'_, '_>": "impl<'b, 'a> Pair<'a, 'b>",
+            "<A, B>(first: A, second: B) -> A": "<X, Y>(first: X, second: Y) -> X",
+        }
+        result = compare(RELEASED, edits)
         self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
 
     def test_each_break_is_reported(self) -> None:
@@ -97,6 +118,16 @@ class ReleasedApi(unittest.TestCase):
             ("#[derive(Clone)]", "", "Clone for api::routes::Route: removed"),
             ("size: usize", "size: *const u8", "Send for api::routes::Table: removed"),
             ("-> &str;", "-> &str; fn kind(&self);", "Named, its required items: changed"),
+            (
+                "pub struct Shared(std::sync::Arc<u8>)",
+                "#[doc(hidden)] pub struct Shared(std::rc::Rc<u8>)",
+                "Send for api::routes::Shared: removed",
+            ),
+            ("V: Copy", "V: Copy + Ord", "Series<'0, T0>::first: changed"),
+            ("-> &'i [u8]", "-> &[u8]", "Series<'0, u8>::bytes: changed"),
+            ("impl Pair<'_, '_>", "impl<'a> Pair<'a, 'a>", "Pair<'0, '1>::copy: removed"),
+            ("for Pair<'_, '_>", "for Pair<'_, 'static>", "Default for api::routes::Pair<'0, '1>: removed"),
+            ("second: B) -> A", "second: B) -> B", "pick (value): changed"),
         ]
         result = compare(RELEASED, {old: new for old, new, _ in cases})
         self.assertEqual(result.returncode, 1)

@@ -1,7 +1,6 @@
 """What a user of a crate can rely on. A later version may add promises, but must not change or remove one."""
 
 from collections.abc import Iterator
-from dataclasses import replace
 from typing import TypeAlias
 
 from .items import Item, Json, Name, Workspace
@@ -87,6 +86,7 @@ def _of_type(writer: Writer, name: str, item: Item) -> Promises:
     workspace = writer.workspace
     details = workspace.details(item)
     entry = workspace.definition(item)
+    writer = writer.with_parameters(details["generics"], "T")
     yield f"{name}, its parameters", writer.text(details["generics"])
     if item.kind == "trait":
         yield from _of_trait(writer, name, details)
@@ -128,7 +128,7 @@ def _of_trait(writer: Writer, name: str, trait: Json) -> Promises:
 def _of_member(writer: Writer, subject: str, entry: Json) -> Promises:
     ((kind, details),) = entry["inner"].items()
     if kind in ("function", "type_alias", "assoc_type"):
-        yield subject, writer.text(details)
+        yield subject, writer.with_parameters(details["generics"], "P").text(details)
     elif kind in ("constant", "assoc_const", "static"):
         yield subject, f"{kind}: {writer.text(details['type'])}"
     else:
@@ -137,16 +137,38 @@ def _of_member(writer: Writer, subject: str, entry: Json) -> Promises:
         yield f"{subject} as a const fn", ""
 
 
+def _name_lifetimes(node: Json, names: list[str]) -> Json:
+    """Returns `node` with a name for each elided lifetime, and adds all its lifetimes to `names`, in order."""
+    if isinstance(node, list):
+        return [_name_lifetimes(part, names) for part in node]
+    if not isinstance(node, dict):
+        return node
+    named = dict(node)
+    # A reference has `is_mutable`. Without a lifetime, a `dyn` type has a default one instead.
+    if node.get("lifetime") == "'_" or ("is_mutable" in node and node.get("lifetime", "") is None):
+        named["lifetime"] = f"'{len(names)}"
+    if isinstance(named.get("lifetime"), str) and named["lifetime"] not in ["'static", *names]:
+        names.append(named["lifetime"])
+    return {key: _name_lifetimes(part, names) for key, part in named.items()}
+
+
 def _of_impl(writer: Writer, block: Json) -> Promises:
     if block["blanket_impl"] or block["is_negative"]:
         return
-    owner = writer.text(block["for"])
-    writer = replace(writer, bound={"Self": owner})
-    trait = writer.text(block["trait"])
+    # `impl Series<'_>` is the same as `impl<'i> Series<'i>`.
+    lifetimes: list[str] = []
+    owner_node, trait_node = _name_lifetimes([block["for"], block["trait"]], lifetimes)
+    generics = block["generics"]
+    writer = writer.with_parameters(generics, "T")
+    writer.bound.update({name: f"'{position}" for position, name in enumerate(lifetimes)})
+    owner = writer.text(owner_node)
+    writer.bound["Self"] = owner
+    trait = writer.text(trait_node)
     if UNEXPORTED in owner + trait or trait.endswith(UNSTABLE_TRAITS):
         return
+    parameters = [parameter for parameter in generics["params"] if parameter["kind"] != {"lifetime": {"outlives": []}}]
     # rustdoc derives the bounds of an auto trait from private fields.
-    bounds = "" if block["is_synthetic"] else writer.text(block["generics"])
+    bounds = "" if block["is_synthetic"] else writer.text({**generics, "params": parameters})
     if trait:
         yield f"impl {trait} for {owner}", bounds
     for member in writer.workspace.entries(writer.crate, block["items"]):

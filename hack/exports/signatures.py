@@ -14,8 +14,19 @@ class Writer:
     names: dict[Item, str]
     # The crate whose IDs the nodes have.
     crate: str
-    # The values of `Self`, and of the parameters of an alias.
+    # What is written for `Self` and for generic parameters.
     bound: dict[str, str] = field(default_factory=dict)
+
+    def with_parameters(self, generics: Json, prefix: str) -> "Writer":
+        """Writes these parameters by their position, since a user can't depend on their names."""
+        bound = dict(self.bound)
+        lifetimes = [parameter for parameter in generics["params"] if "lifetime" in parameter["kind"]]
+        others = [parameter for parameter in generics["params"] if parameter not in lifetimes]
+        for position, parameter in enumerate(lifetimes):
+            bound[parameter["name"]] = f"'{prefix.lower()}{position}"
+        for position, parameter in enumerate(others):
+            bound[parameter["name"]] = f"{prefix}{position}"
+        return replace(self, bound=bound)
 
     def text(self, node: Json) -> str:
         match node:
