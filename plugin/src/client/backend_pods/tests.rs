@@ -1,6 +1,6 @@
 //! Tests from the objects of a fake API server to the finding.
 
-use gateway_findings::catalogue::FindingType;
+use gateway_findings::catalogue::{FindingType, SERVICE_UNAVAILABLE};
 use gateway_findings::report::ReportedObject;
 use serde_json::json;
 
