@@ -1,9 +1,10 @@
 //! What goes out next on a stream: make before break. `gate.rs` says what has to wait.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
+use gateway_xds::HASH_MARK;
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
 
 use crate::cache::Snapshot;
@@ -101,6 +102,13 @@ impl XdsStream {
             state.held.clear();
             state.known.share(snapshot.table.of(kind));
             return None;
+        }
+
+        if kind == ResourceType::Endpoints {
+            let accepted = state.endpoints_to_warm_with(snapshot.table.of(kind));
+            if !accepted.is_empty() {
+                return self.push_briefly(kind, accepted, now);
+            }
         }
 
         let gate = self.gate(kind, &snapshot, now);
@@ -362,6 +370,32 @@ impl TypeState {
             }
         }
         changes
+    }
+
+    /// The accepted endpoints that rebuilt clusters wait for, if they have to go ahead of endpoints that may be rejected.
+    /// After any rejection, Envoy replaces each cluster that is still waiting by one without endpoints.
+    fn endpoints_to_warm_with(&self, table: &ResourcesOfType) -> Vec<Arc<Resource>> {
+        let mut accepted = Vec::new();
+        for name in &self.requested {
+            if let Some(known) = self.known.get(name)
+                && let Some(wanted) = table.get(name)
+                && !known.body.is_empty()
+                // Without a hash in the name, the new cluster may need the new endpoints.
+                && (known.version == wanted.version || name.contains(HASH_MARK))
+            {
+                accepted.push(Arc::clone(known));
+            }
+        }
+        let is_changed = |name: &Arc<str>| {
+            let version_in = |resources: &ResourcesOfType| resources.get(name).map(|resource| resource.version);
+            self.subscription.wants(name) && version_in(table).is_some() && version_in(table) != version_in(&self.known)
+        };
+        if accepted.is_empty() || !self.dirty.iter().any(is_changed) {
+            return Vec::new();
+        }
+        let in_flight: BTreeSet<&str> = self.changes_in_flight().map(|change| &*change.name).collect();
+        accepted.retain(|known| !in_flight.contains(&*known.name));
+        accepted
     }
 
     fn has_held_update(&self) -> bool {

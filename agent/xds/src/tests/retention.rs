@@ -124,6 +124,26 @@ fn replacement_of_a_cluster_with_rejected_endpoints_leaves_the_old_routes() {
 }
 
 #[test]
+fn cluster_that_is_rebuilt_in_place_gets_its_accepted_endpoints_before_new_ones() {
+    let mut proxy = running();
+    let accepted = proxy.loaded[&Endpoints].clone();
+    let mut changed = version("r~1", A);
+    changed[0] = format!("cluster {A} {A} metadata");
+    changed[1] = format!("endpoints {A} malformed");
+    let sent = [
+        format!("cluster +{A}"),
+        format!("endpoints +{A}"),
+        format!("endpoints +{A}"),
+    ];
+    assert_eq!(proxy.publish(&lines(&changed)), sent);
+
+    assert_eq!(proxy.ack(Endpoints), NONE);
+    assert_eq!(proxy.loaded[&Endpoints], accepted);
+    assert_eq!(proxy.nack(Endpoints, "malformed"), NONE);
+    assert!(proxy.stream.is_rejecting(Endpoints));
+}
+
+#[test]
 fn routes_wait_beyond_the_limit_until_a_replacement_has_its_endpoints() {
     let mut proxy = running();
     proxy.publish(&lines(&version("r~1", B)));
