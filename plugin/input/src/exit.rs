@@ -98,6 +98,8 @@ pub enum FailureCause {
     NotAuthenticated,
     /// The agent denied the query, because the user lacks an RBAC permission.
     QueryDenied,
+    /// The source was read, and has no such type or object.
+    Absent,
 }
 
 impl Failure {
@@ -114,6 +116,11 @@ impl Failure {
     /// An error in the command line.
     pub fn usage(message: impl Into<String>) -> Self {
         Self::new(Exit::Usage, message)
+    }
+
+    /// An argument names a type or an object that the source doesn't have.
+    pub fn absent(message: impl Into<String>) -> Self {
+        Self::usage(message).caused_by(FailureCause::Absent)
     }
 
     /// The API server denied `request` for lack of an RBAC permission. `reason` is its message.
@@ -147,6 +154,14 @@ impl Failure {
     /// Whether a request failed for lack of an RBAC permission.
     pub const fn is_forbidden(&self) -> bool {
         matches!(self.cause(), Some(FailureCause::Forbidden(_)))
+    }
+
+    /// Whether the API server or the agent denied a request for lack of an RBAC permission.
+    pub const fn is_denied(&self) -> bool {
+        matches!(
+            self.cause(),
+            Some(FailureCause::Forbidden(_) | FailureCause::QueryDenied)
+        )
     }
 
     /// The message, without the API server's reason for a missing permission, which only repeats the request.

@@ -35,7 +35,7 @@ pub(crate) fn filter(
     };
     filter
         .resolve_extension_kinds(&config.extension_kinds())
-        .map_err(Failure::usage)
+        .map_err(Failure::absent)
 }
 
 /// `questions`, with their types resolved among those of the extension servers in `config`.
@@ -43,7 +43,7 @@ pub(crate) fn questions(questions: &[ExplainQuery], config: &Config) -> Result<V
     let kinds = config.extension_kinds();
     questions
         .iter()
-        .map(|question| question.clone().resolve_extension_kind(&kinds).map_err(Failure::usage))
+        .map(|question| question.clone().resolve_extension_kind(&kinds).map_err(Failure::absent))
         .collect()
 }
 

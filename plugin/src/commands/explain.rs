@@ -8,7 +8,7 @@ use gateway_findings::extension_kind::parse_type_and_name;
 use gateway_findings::query::ExplainQuery;
 use gateway_findings::report::{Report, Verdict};
 use gateway_inspect::timeline::{Observation, RowKind, Timeline};
-use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure, FailureCause};
 use gateway_plugin_input::input::Reader;
 use gateway_reports as reports;
 use gateway_reports::filter::Filter;
@@ -318,29 +318,24 @@ fn explain_files(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<
     Ok(exit_after_fixes.unwrap_or(exit))
 }
 
-/// The questions for the selected objects in one cluster of the files.
-fn questions_in_cluster(args: &Explain, cluster: &TranslatedCluster) -> Result<Vec<ExplainQuery>, Failure> {
-    let questions = questions_in_files(args, &FileQueries::new(cluster))?;
-    local::questions(&questions, &cluster.outcome.config)
-}
-
 /// Whether `cluster` has none of the selected objects, although the command line and its files are valid.
 fn is_absent(args: &Explain, cluster: &TranslatedCluster) -> bool {
-    let questions = questions_in_cluster(args, cluster);
-    let is_usage_error = matches!(questions, Err(Failure::Message { exit: Exit::Usage, .. }));
-    !is_usage_error && cluster.cluster.sources.faults.is_empty() && !has_selected_object(args, cluster)
+    let lacks_objects = match has_selected_object(args, cluster) {
+        Ok(has_object) => !has_object,
+        Err(Failure::Message { exit: Exit::Usage, .. }) => false,
+        Err(failure) => failure.cause() == Some(&FailureCause::Absent),
+    };
+    lacks_objects && cluster.cluster.sources.faults.is_empty()
 }
 
-fn has_selected_object(args: &Explain, cluster: &TranslatedCluster) -> bool {
-    // This fails if the cluster lacks the type or the object. If every cluster does, the command reports that.
-    let Ok(questions) = questions_in_cluster(args, cluster) else {
-        return false;
-    };
+fn has_selected_object(args: &Explain, cluster: &TranslatedCluster) -> Result<bool, Failure> {
+    let questions = questions_in_files(args, &FileQueries::new(cluster))?;
+    let questions = local::questions(&questions, &cluster.outcome.config)?;
     let context = cluster.context();
-    questions.iter().any(|question| {
+    Ok(questions.iter().any(|question| {
         let key = reports::resolve(&context, question.kind, &question.key);
         cluster.outcome.resources.get(question.kind.kind(), &key).is_some()
-    })
+    }))
 }
 
 /// A question about each object of `rows`.
@@ -365,7 +360,9 @@ pub(super) fn questions_for_matches(
     all: bool,
 ) -> Result<Vec<ExplainQuery>, Failure> {
     let not_found = |what: &str| {
-        Failure::new(Exit::Problem, format!("there is no {what}")).hint("list all objects: kubectl gateway status -A")
+        Failure::new(Exit::Problem, format!("there is no {what}"))
+            .caused_by(FailureCause::Absent)
+            .hint("list all objects: kubectl gateway status -A")
     };
     let missing = status::missing_objects(filter, rows.iter().map(|row| &row.object));
     if let Some(first) = missing.first() {

@@ -96,7 +96,7 @@ impl<'a> ObjectFinder<'a> {
         })
     }
 
-    /// A question about each of `words`, which have to name single objects.
+    /// A question about each object that `words` name. It fails for a type without a name. `all` asks for every layer.
     pub(super) fn questions(&self, words: &[String], all: bool) -> Result<Vec<ExplainQuery>, Failure> {
         let selected = self.scope.namespace_or(self.context_namespace).unwrap_or_default();
         let mut questions = Vec::new();
@@ -213,16 +213,21 @@ impl<'a> ObjectFinder<'a> {
             found = self.candidates(&listed, is_named);
         }
         // Lists leave out the kinds of Kubernetes, which the user may not be allowed to read.
+        let mut unread = Vec::new();
         for kind in ExplainKind::every().filter(|kind| !kind.is_listed() && (self.is_candidate)(*kind)) {
-            if found.is_empty()
-                && let Ok(unlisted) = self.list(Some(NamedObject::new(kind.kind(), None, Some(name))), first.clone())
-            {
-                found = self.candidates(&unlisted, is_named);
+            if !found.is_empty() {
+                break;
+            }
+            match self.list(Some(NamedObject::new(kind.kind(), None, Some(name))), first.clone()) {
+                Ok(unlisted) => found = self.candidates(&unlisted, is_named),
+                // An older agent doesn't know every kind.
+                Err(failure) if failure.is_denied() || is_usage_error(&failure) => unread.push(kind.kind()),
+                Err(failure) => return Err(failure),
             }
         }
         match found.as_slice() {
             [only] => Ok(NamedObject::new(&only.kind, Some(&only.namespace), Some(name))),
-            [] => Err(self.not_found_error(namespace, name, chosen.as_deref(), &listed)),
+            [] => Err(self.not_found_error(namespace, name, chosen.as_deref(), &listed, &unread)),
             several => Err(ambiguous_name_error(name, several)),
         }
     }
@@ -248,11 +253,12 @@ impl<'a> ObjectFinder<'a> {
         name: &str,
         searched: Option<&str>,
         listed: &StatusList,
+        unread_kinds: &[&str],
     ) -> Failure {
         let place = searched
             .map(|searched| format!(" in namespace {searched}"))
             .unwrap_or_default();
-        let mut failure = Failure::usage(format!("found no object named `{name}`{place}"));
+        let mut failure = Failure::absent(format!("found no object named `{name}`{place}"));
         let near = similar(name, listed.items.iter().map(|row| row.object.name.as_str()));
         if let Some(nearest) = self
             .candidates(listed, |object| near.first() == Some(&object.name.as_str()))
@@ -265,6 +271,9 @@ impl<'a> ObjectFinder<'a> {
         }
         if let Some(unread) = listed.hidden.first() {
             failure = failure.hint(format!("not read: {unread}"));
+        }
+        if !unread_kinds.is_empty() {
+            failure = failure.hint(format!("not searched: {}", unread_kinds.join(", ")));
         }
         failure.hint("list all objects: kubectl gateway status -A")
     }
@@ -284,6 +293,10 @@ pub(super) fn require_built_in_kind(question: &ExplainQuery) -> Result<(), Failu
         .resolve_extension_kind(&[])
         .map(drop)
         .map_err(Failure::usage)
+}
+
+const fn is_usage_error(failure: &Failure) -> bool {
+    matches!(failure, Failure::Message { exit: Exit::Usage, .. })
 }
 
 fn as_argument(object: &ReportedObject) -> String {
@@ -306,4 +319,67 @@ fn missing_name_error(kind: &str) -> Failure {
         return failure.hint(format!("list its fields: kubectl gateway explain {kind}.spec"));
     }
     failure
+}
+
+#[cfg(test)]
+mod tests {
+    use gateway_api::kubernetes::metadata::ObjectKey;
+    use gateway_findings::report::Report;
+    use gateway_graph::Graph;
+    use gateway_proto::v1::GraphRequest;
+    use gateway_reports::grouped_status::GroupedStatus;
+    use gateway_trace::report::Trace;
+    use gateway_trace::request::Request;
+
+    use super::*;
+
+    /// A source without objects, which fails to list Services.
+    struct FailingServices(fn() -> Failure);
+
+    impl Queries for FailingServices {
+        fn status(&self, request: StatusRequest) -> Result<GroupedStatus, Failure> {
+            match request.targets.first().map(|target| ExplainKind::parse(&target.kind)) {
+                Some(Some(kind)) if kind.kind() == "Service" => Err((self.0)()),
+                Some(None | Some(EXTENSION)) => Err(Failure::usage("unknown type")),
+                Some(Some(_)) | None => {
+                    let empty = serde_json::json!({"apiVersion": "", "kind": "StatusList", "items": []});
+                    Ok(serde_json::from_value(empty).unwrap())
+                }
+            }
+        }
+
+        fn explain(&self, _: &[ExplainQuery]) -> Result<Vec<Report>, Failure> {
+            unreachable!()
+        }
+
+        fn graph(&self, _: GraphRequest) -> Result<Graph, Failure> {
+            unreachable!()
+        }
+
+        fn trace(&self, _: &Request, _: Option<&ObjectKey>) -> Result<Trace, Failure> {
+            unreachable!()
+        }
+    }
+
+    fn failure_of_look_up(of_services: fn() -> Failure) -> Failure {
+        let source = FailingServices(of_services);
+        let scope = ScopeFlags::default();
+        ObjectFinder::new(&source, &scope)
+            .single(&["cart".to_owned()])
+            .unwrap_err()
+    }
+
+    #[test]
+    fn name_whose_look_up_fails_is_not_reported_as_absent() {
+        let failure = failure_of_look_up(|| Failure::new(Exit::Undetermined, "timed out"));
+        assert_eq!((failure.to_string().as_str(), failure.cause()), ("timed out", None));
+    }
+
+    #[test]
+    fn name_that_is_not_found_lists_the_kinds_that_the_user_may_not_read() {
+        let Failure::Message { hints, .. } = failure_of_look_up(|| Failure::forbidden("get services", "no")) else {
+            panic!("it has a message");
+        };
+        assert!(hints.contains(&"not searched: Service".to_owned()), "{hints:?}");
+    }
 }

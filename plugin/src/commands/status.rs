@@ -59,9 +59,7 @@ fn list_files(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         let filter = ObjectFinder::new(&source, scope).filter(object)?;
         Ok((source.status(request(&filter, scope))?, filter))
     };
-    // The query fails if the cluster lacks the type. If every cluster does, the command reports that.
-    let is_relevant =
-        |cluster: &TranslatedCluster| query(cluster).is_ok_and(|(status, _)| !status.list.items.is_empty());
+    let is_relevant = |cluster: &TranslatedCluster| query(cluster).map(|(status, _)| !status.list.items.is_empty());
     let at_least = if tree.coverage().is_undetermined {
         Exit::Undetermined
     } else {

@@ -9,7 +9,7 @@ use gateway_findings::report::Severity;
 use gateway_offline::other_controllers::{self, OtherControllers};
 use gateway_pipeline::{self as pipeline, PipelineOutput};
 use gateway_plugin_input::decoding::Configuration;
-use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
+use gateway_plugin_input::exit::{CommandResult, Exit, Failure, FailureCause};
 use gateway_plugin_input::flags::{FileFlags, TreeFlags};
 use gateway_plugin_input::input::Reader;
 use gateway_preview::with_assumed_fetches;
@@ -173,10 +173,14 @@ impl<'a> TreeInput<'a> {
         &self,
         tree: Tree,
         is_text: bool,
-        is_relevant: impl Fn(&TranslatedCluster) -> bool,
+        is_relevant: impl Fn(&TranslatedCluster) -> Result<bool, Failure>,
         printer: &mut Printer<'_>,
         mut run: impl FnMut(&TranslatedCluster, &mut Printer<'_>) -> CommandResult,
     ) -> CommandResult {
+        // `run` reports any other failure, such as an ambiguous name.
+        let is_relevant = |cluster: &TranslatedCluster| {
+            is_relevant(cluster).unwrap_or_else(|failure| failure.cause() != Some(&FailureCause::Absent))
+        };
         let has_several = tree.clusters.len() > 1;
         let notes = coverage_notes(&tree);
         let mut remaining = tree.clusters.into_iter().map(|cluster| self.translate(cluster));

@@ -133,22 +133,26 @@ impl LabelTerm {
 
     fn parse(term: &str) -> Result<Self, String> {
         let word = |text: &str| Self::parse_word(text, term);
+        let name = |text: &str| match word(text)? {
+            key if key.is_empty() => Err(invalid_term_message(term)),
+            key => Ok(key),
+        };
         if let Some((start, set)) = term.strip_suffix(')').and_then(|open| open.split_once('(')) {
             let values = set.split(',').map(word).collect::<Result<Vec<_>, _>>()?.join(",");
             return match start.split_whitespace().collect::<Vec<_>>().as_slice() {
-                [key, "in"] => Ok(Self::Equals(word(key)?, values)),
-                [key, "notin"] => Ok(Self::Differs(word(key)?, values)),
+                [key, "in"] => Ok(Self::Equals(name(key)?, values)),
+                [key, "notin"] => Ok(Self::Differs(name(key)?, values)),
                 _ => Err(invalid_term_message(term)),
             };
         }
         if let Some((key, value)) = term.split_once("!=") {
-            return Ok(Self::Differs(word(key)?, word(value)?));
+            return Ok(Self::Differs(name(key)?, word(value)?));
         }
         if let Some((key, value)) = term.split_once("==").or_else(|| term.split_once('=')) {
-            return Ok(Self::Equals(word(key)?, word(value)?));
+            return Ok(Self::Equals(name(key)?, word(value)?));
         }
         match term.strip_prefix('!') {
-            Some(key) => Ok(Self::Absent(word(key)?)),
+            Some(key) => Ok(Self::Absent(name(key)?)),
             None => Ok(Self::Exists(word(term)?)),
         }
     }
@@ -198,6 +202,8 @@ mod tests {
             "app on (a)",
             "app in (a b)",
             "app=(a)",
+            "!",
+            "=cart",
         ] {
             assert!(fits(selector).is_err(), "{selector}");
         }

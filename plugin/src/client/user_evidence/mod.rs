@@ -11,7 +11,7 @@ use gateway_findings::catalogue::{NO_READY_ENDPOINTS, NO_SUCH_CERTIFICATE};
 use gateway_findings::query::{ExplainKind, ExplainQuery};
 use gateway_findings::report::{Finding, Report};
 use gateway_graph::Graph;
-use gateway_plugin_input::exit::{Failure, FailureCause};
+use gateway_plugin_input::exit::Failure;
 use gateway_reports::grouped_status::GroupedStatus;
 use gateway_reports::starting;
 use gateway_reports::status::{self, ObjectState, StatusRow};
@@ -133,14 +133,7 @@ impl<'a> UserEvidence<'a> {
         let reports = match explain_owners(source, summaries.iter().filter(|summary| needs_finding(summary))) {
             Ok(reports) => reports,
             // A user may list objects without being allowed to get them.
-            Err(failure)
-                if matches!(
-                    failure.cause(),
-                    Some(FailureCause::Forbidden(_) | FailureCause::QueryDenied)
-                ) =>
-            {
-                Vec::new()
-            }
+            Err(failure) if failure.is_denied() => Vec::new(),
             Err(failure) => {
                 for summary in summaries.iter_mut().filter(|summary| needs_finding(summary)) {
                     summary.row.why = format!(

@@ -146,19 +146,13 @@ impl TraceQuery {
     }
 
     /// Whether the result in `cluster` is worth showing, if the files have several clusters.
-    fn concerns(&self, args: &Trace, cluster: &TranslatedCluster) -> bool {
+    fn concerns(&self, args: &Trace, cluster: &TranslatedCluster) -> Result<bool, Failure> {
         let Requests::Single(request) = &self.requests else {
-            return true;
+            return Ok(true);
         };
         let source = FileQueries::new(cluster);
-        let Ok(gateway) = named_gateway(args, &source) else {
-            return false;
-        };
-        match source.trace(request, gateway.as_ref()) {
-            Ok(report) => report.winner().is_some(),
-            // Several Gateways of this cluster match. Tracing the request there reports that.
-            Err(_) => true,
-        }
+        let gateway = named_gateway(args, &source)?;
+        Ok(source.trace(request, gateway.as_ref())?.winner().is_some())
     }
 
     fn run(&self, args: &Trace, source: &TraceSource<'_>, printer: &mut Printer<'_>) -> CommandResult {

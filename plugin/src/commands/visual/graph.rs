@@ -67,7 +67,7 @@ pub fn run(args: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     input.run_per_cluster(
         tree.without_texts(),
         is_text,
-        |cluster| filter_in(cluster).is_ok(),
+        |cluster| filter_in(cluster).map(|_| true),
         printer,
         |cluster, printer| {
             let filter = filter_in(cluster)?;

@@ -120,6 +120,23 @@ fn base_and_patch_that_two_clusters_deploy_are_one_checked_route() {
 }
 
 #[test]
+fn name_that_is_ambiguous_in_one_cluster_is_reported_although_another_has_it_once() {
+    let namesake = ROUTE.replace("namespace: shop}", "namespace: outlet}");
+    let repository = Repository::with(&[
+        ("base/kustomization.yaml", "resources: [all.yaml]\n"),
+        ("base/all.yaml", &joined(&[CLASS, GATEWAY, ROUTE, SERVICE])),
+        ("live/kustomization.yaml", "resources: [../base]\n"),
+        ("stage/kustomization.yaml", "resources: [../base, outlet.yaml]\n"),
+        ("stage/outlet.yaml", &namesake),
+    ]);
+    for command in ["status", "explain", "graph"] {
+        repository
+            .run(&format!("{command} shop -f TREE"))
+            .is(Exit::Usage, &["2 objects are named `shop`"]);
+    }
+}
+
+#[test]
 fn values_of_a_helmfile_are_listed_with_the_command_that_renders_them() {
     Repository::with_gateway(&[
         (
