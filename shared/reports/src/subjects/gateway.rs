@@ -18,6 +18,7 @@ use crate::checks::{certificate, extensions};
 use crate::facts::{ExplainContext, manifest_of, provenance, value_at};
 use crate::layers::attachment::conflict_problem;
 use crate::layers::intermediate::describe_fleets;
+use crate::layers::intermediate::policy_fault::fail_closed_problem;
 use crate::layers::listener_fault::fault_problems;
 use crate::layers::parent_fault::{failed_gateway, foreign_class};
 use crate::layers::{delivery, patches, snapshot, traffic};
@@ -240,7 +241,7 @@ pub(super) fn listener_problems(
     for closing in &listener.closing_routes {
         // Without a policy, the cause is an unknown field of the Gateway or ListenerSet itself.
         if closing.by.policy().is_none() {
-            problems.push(super::policy::fail_closed_problem(context, closing));
+            problems.push(fail_closed_problem(context, closing));
         }
     }
     problems.extend(faults(context, gateway, listener));

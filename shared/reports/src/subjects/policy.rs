@@ -11,9 +11,8 @@ use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::list;
 use gateway_ir::patch::PatchResult;
-use gateway_translate::decision::{ClosedRule, ParentDecision};
 use gateway_translate::policies::attachment::decision::reason;
-use gateway_translate::policies::enforcement::{FailClosedCause, FailClosedOwner, ignored_fields, unknown_fields};
+use gateway_translate::policies::enforcement::{ignored_fields, unknown_fields};
 use gateway_translate::status::places::PolicyAncestors;
 use gateway_translate::status::policies::decisions;
 use gateway_xds::table::ResourceType;
@@ -21,6 +20,7 @@ use gateway_xds::table::ResourceType;
 use super::{extension, target};
 use crate::checks;
 use crate::facts::{ExplainContext, provenance, sources, value_at};
+use crate::layers::intermediate::policy_fault::{diagnostic_problem, problem_type};
 use crate::layers::{delivery, remedy, snapshot, traffic};
 
 /// The first place that `object` is attached to, and its layers.
@@ -147,22 +147,6 @@ fn add_warnings(
     }
 }
 
-/// A problem with the message of `diagnostic`, at its field if it has one.
-fn diagnostic_problem(
-    definition: catalogue::FindingType,
-    subject: &ReportedObject,
-    diagnostic: &Diagnostic,
-) -> Problem {
-    let problem = definition
-        .problem(subject.clone(), diagnostic.message.clone())
-        .for_fault(diagnostic);
-    if diagnostic.path.is_root() {
-        problem
-    } else {
-        problem.at(diagnostic.path.to_string())
-    }
-}
-
 /// The snapshot layer of a policy with patches: whether they are applied to its fleet's configuration.
 fn patch_layer(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObject) -> Option<LayerResult> {
     let PatchResult {
@@ -234,15 +218,6 @@ fn rejected_layer(context: &ExplainContext<'_>, subject: &ReportedObject, policy
     Some(LayerResult { problems, ..layer })
 }
 
-/// The catalogue entry for a policy's fault.
-fn problem_type(fault: &Diagnostic) -> catalogue::FindingType {
-    if fault.is_awaiting_fetch() {
-        catalogue::NOT_ASKED
-    } else {
-        catalogue::POLICY_UNFIT
-    }
-}
-
 /// The fixes for a fault of `policy`.
 fn fixes(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObject, fault: &Diagnostic) -> Vec<Fix> {
     match fault.reason {
@@ -269,49 +244,4 @@ fn describe_ancestor(ancestor: &ParentReference) -> String {
         Some(section) => format!("{name}:{section}"),
         None => name,
     }
-}
-
-/// A problem for each policy that closes rules of a route under `parent`.
-pub(crate) fn fail_closed_problems(context: &ExplainContext<'_>, parent: &ParentDecision) -> Vec<Problem> {
-    let mut rules_by_cause: Vec<(&FailClosedCause, Vec<usize>)> = Vec::new();
-    for ClosedRule { rule, because } in parent.listeners().iter().flat_map(|listener| &listener.closed) {
-        match rules_by_cause.iter_mut().find(|(cause, _)| *cause == because) {
-            Some((_, rules)) if rules.contains(rule) => {}
-            Some((_, rules)) => rules.push(*rule),
-            None => rules_by_cause.push((because, vec![*rule])),
-        }
-    }
-
-    let mut problems = Vec::new();
-    for (cause, rules) in rules_by_cause {
-        let breaks: Vec<String> = rules.iter().map(|rule| format!("spec.rules[{rule}]")).collect();
-        let problem = fail_closed_problem(context, cause).fact("closed", list(&breaks, "and"));
-        problems.push(Problem { breaks, ..problem });
-    }
-    problems
-}
-
-/// The problem for a setting that isn't enforced, on the object that has it.
-pub(super) fn fail_closed_problem(context: &ExplainContext<'_>, closing: &FailClosedCause) -> Problem {
-    let subject = match &closing.by {
-        FailClosedOwner::Policy(policy) => context.subject_of(ExplainKind::Raw(policy.kind), &policy.key),
-        FailClosedOwner::Parent(kind, key) => context.subject(kind.names().kind, key),
-    };
-    let problem = match &closing.fault {
-        Some(fault) => {
-            let fixes = sources::suggested_fixes(context, &subject, &closing.field)
-                .unwrap_or_else(|| remedy::fixes(context, &subject, fault));
-            let caused_by = Some(Box::new(diagnostic_problem(problem_type(fault), &subject, fault)));
-            let effect = problem_type(fault)
-                .problem(subject, closing.to_string())
-                .for_fault(fault)
-                .fixes(fixes);
-            Problem { caused_by, ..effect }
-        }
-        // The field is unknown.
-        None => catalogue::CLOSED_BY_POLICY
-            .problem(subject, closing.to_string())
-            .fix(catalogue::CLOSED_BY_POLICY.fix),
-    };
-    problem.at(closing.field.clone())
 }

@@ -1,7 +1,7 @@
 //! Source files have no import cycles, direct or indirect.
 //!
-//! A `mod.rs` that refers to its own files as `file::item`, as the table of HTTP filters does, doesn't count as
-//! importing them. One with a `use` line does.
+//! One kind of cycle is allowed: a `mod.rs` may call its own files as `file::item`, as the table of HTTP filters does,
+//! and they may use its items. Such a cycle must not leave that folder.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
@@ -16,6 +16,13 @@ type Module = Vec<String>;
 
 /// What each module imports.
 type Imports = BTreeMap<Module, BTreeSet<Module>>;
+
+/// Whether a module's calls of its own files, as `file::item`, count as imports.
+#[derive(Clone, Copy, PartialEq)]
+enum OwnFileCalls {
+    Counted,
+    Ignored,
+}
 
 /// The code of a file without comments and without the unit tests at its end.
 fn code(text: &str) -> String {
@@ -38,7 +45,7 @@ fn code(text: &str) -> String {
 }
 
 /// Every path that a piece of code names: those of its `use` lines, and those written out where they are used.
-fn paths(code: &str) -> Vec<String> {
+fn paths(code: &str, calls: OwnFileCalls) -> Vec<String> {
     let mut paths = Vec::new();
     let mut lines = code.lines().map(str::trim_start);
     while let Some(line) = lines.next() {
@@ -49,7 +56,7 @@ fn paths(code: &str) -> Vec<String> {
         let visible = restricted.or_else(|| line.strip_prefix("pub "));
         let item = visible.unwrap_or(line);
         let Some(tree) = item.strip_prefix("use ") else {
-            paths.extend(inline_paths(item));
+            paths.extend(inline_paths(item, calls));
             continue;
         };
         let mut tree = tree.to_owned();
@@ -65,11 +72,14 @@ fn paths(code: &str) -> Vec<String> {
     paths
 }
 
-/// The paths from `crate` or `super` in a line.
-fn inline_paths(line: &str) -> impl Iterator<Item = String> {
+/// The paths that are written out in a line.
+fn inline_paths(line: &str, calls: OwnFileCalls) -> impl Iterator<Item = String> {
     let words = line.split(|sign: char| !sign.is_alphanumeric() && !"_:".contains(sign));
     words
-        .filter(|word| word.starts_with("crate::") || word.starts_with("super::"))
+        .filter(|word| word.contains("::"))
+        .filter(move |word| {
+            calls == OwnFileCalls::Counted || word.starts_with("crate::") || word.starts_with("super::")
+        })
         .map(str::to_owned)
 }
 
@@ -134,8 +144,8 @@ fn target(path: &str, here: &Module, known: &BTreeSet<Module>) -> Option<Module>
     (module != *here).then_some(module)
 }
 
-/// What the modules below `folder` import of each other.
-fn imports(folder: &str) -> Imports {
+/// The texts of the modules below `folder`.
+fn modules(folder: &str) -> BTreeMap<Module, String> {
     let base = root().join(folder);
     let mut files = BTreeMap::new();
     for (path, text) in sources(folder) {
@@ -145,15 +155,15 @@ fn imports(folder: &str) -> Imports {
             files.insert(module_of(file), text);
         }
     }
-    imports_between(&files)
+    files
 }
 
 /// What the modules with these texts import of each other.
-fn imports_between(files: &BTreeMap<Module, String>) -> Imports {
+fn imports_between(files: &BTreeMap<Module, String>, calls: OwnFileCalls) -> Imports {
     let known: BTreeSet<Module> = files.keys().cloned().collect();
     let mut imports = Imports::new();
     for (module, text) in files {
-        let paths = paths(&code(text));
+        let paths = paths(&code(text), calls);
         let imported = paths.iter().filter_map(|path| target(path, module, &known));
         imports.insert(module.clone(), imported.collect());
     }
@@ -177,20 +187,32 @@ fn shortest_cycle(start: &Module, imports: &Imports) -> Option<Vec<Module>> {
     None
 }
 
-/// The import cycles below `folder`, each once.
-fn cycles(folder: &str) -> Vec<Vec<Module>> {
-    let imports = imports(folder);
+/// The forbidden import cycles between `files`, each once.
+fn cycles(files: &BTreeMap<Module, String>) -> Vec<Vec<Module>> {
+    let imports = imports_between(files, OwnFileCalls::Ignored);
+    let mut found: Vec<_> = files
+        .keys()
+        .filter_map(|module| shortest_cycle(module, &imports))
+        .collect();
+
+    let with_calls = imports_between(files, OwnFileCalls::Counted);
+    for cycle in files.keys().filter_map(|module| shortest_cycle(module, &with_calls)) {
+        let is_folder_of_all = |folder: &Module| cycle.iter().all(|module| module.starts_with(folder));
+        if !cycle.iter().any(is_folder_of_all) {
+            found.push(cycle);
+        }
+    }
+
     let mut seen = BTreeSet::new();
-    let ways = imports.keys().filter_map(|module| shortest_cycle(module, &imports));
-    ways.filter(|way| seen.insert(way.iter().cloned().collect::<BTreeSet<_>>()))
-        .collect()
+    found.retain(|cycle| seen.insert(cycle.iter().cloned().collect::<BTreeSet<_>>()));
+    found
 }
 
 #[test]
 fn source_files_have_no_import_cycles() {
     let mut broken = Vec::new();
     for folder in product_folders() {
-        for cycle in cycles(&folder) {
+        for cycle in cycles(&modules(&folder)) {
             let names: Vec<String> = cycle
                 .iter()
                 .chain(cycle.first())
@@ -218,7 +240,7 @@ fn cycle_check_finds_indirect_cycles_through_every_path_form() {
         ("d.rs", "// use crate::b;\nfn d() { crate::a::a() }\n"),
     ];
     let files = files.map(|(file, text)| (module_of(Path::new(file)), text.to_owned()));
-    let imports = imports_between(&BTreeMap::from(files));
+    let imports = imports_between(&BTreeMap::from(files), OwnFileCalls::Ignored);
     let names =
         |modules: &mut dyn Iterator<Item = &Module>| modules.map(|module| module.join("::")).collect::<Vec<_>>();
     let module = |name: &str| name.split("::").map(str::to_owned).collect::<Module>();
@@ -235,9 +257,25 @@ fn cycle_check_finds_indirect_cycles_through_every_path_form() {
 fn cycle_check_finds_a_cycle_through_the_root_of_a_crate() {
     let files = [("lib.rs", "mod a;\nuse self::a::A;\n"), ("a.rs", "use crate::B;\n")];
     let files = files.map(|(file, text)| (module_of(Path::new(file)), text.to_owned()));
-    let imports = imports_between(&BTreeMap::from(files));
+    let imports = imports_between(&BTreeMap::from(files), OwnFileCalls::Ignored);
     let a = vec!["a".to_owned()];
     assert_eq!(shortest_cycle(&a, &imports), Some(vec![a, Module::new()]));
+}
+
+#[test]
+fn cycle_through_a_call_of_an_own_file_is_found_only_if_it_leaves_the_folder() {
+    let cycles_with = |inner: &str| {
+        let files = [
+            ("a/mod.rs", "fn a() { inner::f() }\n"),
+            ("a/inner.rs", inner),
+            ("b.rs", "use crate::a::A;\n"),
+        ];
+        cycles(&BTreeMap::from(
+            files.map(|(file, text)| (module_of(Path::new(file)), text.to_owned())),
+        ))
+    };
+    assert_eq!(cycles_with("use super::A;\n").len(), 0);
+    assert_eq!(cycles_with("use super::A;\nuse crate::b::B;\n").len(), 1);
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Layer 2 of a Route: the IR listeners, routes and destinations generated from it, and what was dropped.
 
+pub(crate) mod policy_fault;
+
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,7 +28,6 @@ use crate::facts::localities::panic_threshold_in;
 use crate::facts::provenance::destinations;
 use crate::facts::{ExplainContext, value_at};
 use crate::starting;
-use crate::subjects::policy;
 
 /// Counts of the IR generated from a Route in one fleet.
 #[derive(Default)]
@@ -103,7 +104,7 @@ fn route_problems(context: &ExplainContext<'_>, route: &RouteFragment, parents: 
         };
         has_served_parent = true;
 
-        problems.extend(policy::fail_closed_problems(context, parent));
+        problems.extend(policy_fault::fail_closed_problems(context, parent));
         for listener in listeners {
             // A Route that works on one port is still reported as broken on another that isn't ready.
             if let ListenerOutcome::Attached {
