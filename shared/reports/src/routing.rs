@@ -17,7 +17,7 @@ use crate::facts::{ExplainContext, items_at, value_at};
 /// The hostnames and backends of an object at one parent.
 #[apply(output_struct!)]
 #[derive(Default)]
-pub struct Routing {
+pub struct HostnamesAndBackends {
     /// The hostnames that a Route is attached for, or else those that it lists. For a Gateway or ListenerSet, those of
     /// its listeners. `*` is every hostname.
     pub hostnames: Vec<String>,
@@ -25,7 +25,7 @@ pub struct Routing {
     pub backends: Vec<String>,
 }
 
-impl Routing {
+impl HostnamesAndBackends {
     /// That of the status row of `object` at `parent`; `None` if its kind has none.
     pub(crate) fn of(context: &ExplainContext<'_>, object: &ReportedObject, parent: &str) -> Option<Self> {
         if let Some(route) = translated_route(context, object) {

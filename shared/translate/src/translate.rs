@@ -81,7 +81,8 @@ impl Translation {
         }
     }
 
-    /// The fleets that are in no plan and that [`Translation::keeps_current_config`] would keep.
+    /// The keys of the fleets that this translation lacks because their class or Gateway is broken. Their proxies go on
+    /// running: see [`Translation::keeps_current_config`].
     pub fn kept_unplanned(&self) -> impl Iterator<Item = String> {
         let mut kept = Vec::new();
         for class in self.classes.values() {

@@ -10,7 +10,7 @@ use gateway_plugin_input::exit::Exit;
 use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::plugin::{plugin, wait_for};
-use gateway_tests::transcript::{Step, steps};
+use gateway_tests::transcript::{TranscriptStep, steps};
 use gateway_tests::wait::{self, WAIT_TIMEOUT};
 
 /// The pages of the folder that are not recipes.
@@ -99,7 +99,7 @@ impl Laptop {
         wait_for(&self.agent, &["-f", &file.display().to_string()])
     }
 
-    fn check(&self, step: &Step<'_>) -> anyhow::Result<()> {
+    fn check(&self, step: &TranscriptStep<'_>) -> anyhow::Result<()> {
         ensure!(!step.expected.is_empty(), "`{}` shows no output", step.command);
         match step.command.strip_prefix("kubectl gateway ") {
             // Envoy buffers its access log.

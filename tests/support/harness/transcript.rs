@@ -7,14 +7,14 @@ const WILDCARD: char = '…';
 
 /// A command of the page, and the lines it promises.
 #[derive(Debug, Default)]
-pub struct Step<'p> {
+pub struct TranscriptStep<'p> {
     /// The text after `$ `.
     pub command: &'p str,
     /// The lines below the command. It may print more, and in another order.
     pub expected: Vec<&'p str>,
 }
 
-impl Step<'_> {
+impl TranscriptStep<'_> {
     /// Compares the command's output with the page.
     ///
     /// # Errors
@@ -32,19 +32,19 @@ impl Step<'_> {
 }
 
 /// The commands in the page's `console` blocks.
-pub fn steps(page: &str) -> Vec<Step<'_>> {
-    let mut steps: Vec<Step<'_>> = Vec::new();
+pub fn steps(page: &str) -> Vec<TranscriptStep<'_>> {
+    let mut steps: Vec<TranscriptStep<'_>> = Vec::new();
     let mut is_terminal = false;
     for line in page.lines() {
         match (line.strip_prefix("```"), line.strip_prefix("$ ")) {
             (Some(language), _) => is_terminal = language == "console",
-            (None, Some(command)) if is_terminal => steps.push(Step {
+            (None, Some(command)) if is_terminal => steps.push(TranscriptStep {
                 command,
                 expected: Vec::new(),
             }),
             (None, _) if is_terminal && !line.trim().is_empty() => {
                 if steps.is_empty() {
-                    steps.push(Step::default());
+                    steps.push(TranscriptStep::default());
                 }
                 if let Some(step) = steps.last_mut() {
                     step.expected.push(line);

@@ -71,7 +71,7 @@ pub struct Rise {
 }
 
 /// The high intervals after an onset, and the lulls that are too clear to be chance.
-struct Course {
+struct HighEpisode {
     /// The end of the last high interval.
     end: u64,
     /// The longest lull between high intervals, in seconds.
@@ -180,20 +180,20 @@ impl Series<'_> {
         let after = sum(later);
         let high = before.fraction() + (after.fraction() - before.fraction()) / 4.0;
         let onset = later.first().filter(|first| first.share.fraction() > high)?.start;
-        let course = self.course(later, high);
+        let episode = self.episode(later, high);
 
         let recent_start = self.recent_start()?.max(onset);
         let (_, recent) = later.split_at(later.partition_point(|slice| slice.start < recent_start));
-        let last_lull = later.last()?.end.min(self.now).saturating_sub(course.end);
-        let is_over = course.ends_in_lull && 2 * last_lull >= 3 * course.longest_period;
-        if course.end < onset + MIN_RISE_SECONDS || is_over || sum(recent).fraction() <= high {
+        let last_lull = later.last()?.end.min(self.now).saturating_sub(episode.end);
+        let is_over = episode.ends_in_lull && 2 * last_lull >= 3 * episode.longest_period;
+        if episode.end < onset + MIN_RISE_SECONDS || is_over || sum(recent).fraction() <= high {
             return None;
         }
 
         // A calm past that is hardly longer than the lulls since then was one of those lulls.
         let past_seconds = onset.saturating_sub(earlier.first()?.start);
-        let (raised, _) = later.split_at(later.partition_point(|slice| slice.start < course.end));
-        if 2 * past_seconds < 3 * course.longest_lull || has_seen(earlier, sum(raised), course.end - onset) {
+        let (raised, _) = later.split_at(later.partition_point(|slice| slice.start < episode.end));
+        if 2 * past_seconds < 3 * episode.longest_lull || has_seen(earlier, sum(raised), episode.end - onset) {
             return None;
         }
 
@@ -203,8 +203,8 @@ impl Series<'_> {
             onset,
             before: self.between(0, onset),
             present: self.between(recent_start, u64::MAX),
-            is_intermittent: course.longest_lull > 0,
-            end: course.end,
+            is_intermittent: episode.longest_lull > 0,
+            end: episode.end,
             is_extra_traffic: expected.is_exceeded_only_by_part(before, after),
             has_displaced_others: (after.rest.estimated as f64) < expected.rest - expected.noise,
             fraction: after.fraction(),
@@ -212,11 +212,11 @@ impl Series<'_> {
         })
     }
 
-    /// The course of `slices`, which begin with one whose fraction is above `high`.
-    fn course(&self, slices: &[Slice], high: f64) -> Course {
+    /// The episode of `slices`, which begin with one whose fraction is above `high`.
+    fn episode(&self, slices: &[Slice], high: f64) -> HighEpisode {
         let all = sum(slices);
         let evidence_of = |lull: Share| all.without(lull).evidence_above(lull);
-        let mut course = Course {
+        let mut episode = HighEpisode {
             end: 0,
             longest_lull: 0,
             longest_period: 0,
@@ -230,17 +230,17 @@ impl Series<'_> {
             }
             let evidence = evidence_of(lull);
             if 2.0 * evidence >= LULL_EVIDENCE {
-                course.longest_period = course.longest_period.max(slice.end.saturating_sub(course.end));
+                episode.longest_period = episode.longest_period.max(slice.end.saturating_sub(episode.end));
             }
             if evidence >= LULL_EVIDENCE {
-                course.longest_lull = course.longest_lull.max(slice.start.saturating_sub(course.end));
+                episode.longest_lull = episode.longest_lull.max(slice.start.saturating_sub(episode.end));
             }
             lull = Share::default();
 
-            course.end = slice.end;
+            episode.end = slice.end;
         }
-        course.ends_in_lull = evidence_of(lull) >= LULL_EVIDENCE;
-        course
+        episode.ends_in_lull = evidence_of(lull) >= LULL_EVIDENCE;
+        episode
     }
 }
 

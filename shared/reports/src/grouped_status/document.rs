@@ -3,7 +3,7 @@
 use gateway_findings::report::ReportSource;
 use serde::Serialize;
 
-use crate::routing::Routing;
+use crate::routing::HostnamesAndBackends;
 use crate::status::StatusRow;
 
 /// The status of every requested object.
@@ -34,7 +34,7 @@ pub(super) struct DocumentRow {
     #[serde(flatten)]
     pub(super) row: StatusRow,
     #[serde(flatten)]
-    pub(super) routing: Routing,
+    pub(super) routing: HostnamesAndBackends,
     /// Whether the state is `broken` only because something that was just created isn't ready yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) starting: bool,

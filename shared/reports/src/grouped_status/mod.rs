@@ -21,7 +21,7 @@ pub use self::problems::DistinctProblem;
 use crate::facts::ExplainContext;
 use crate::filter::Filter;
 use crate::root_cause::{CauseId, RowCause};
-pub use crate::routing::Routing;
+pub use crate::routing::HostnamesAndBackends;
 use crate::status::{self, ObjectState, StatusList, StatusRow};
 
 /// The findings of the IR layer that a row names by what is wrong.
@@ -63,7 +63,7 @@ pub struct GroupedStatus {
     causes: Vec<RowCause>,
     /// By `routing_key`. An agent of an earlier release sends none.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    routings: BTreeMap<String, Routing>,
+    routings: BTreeMap<String, HostnamesAndBackends>,
 }
 
 impl From<StatusList> for GroupedStatus {
@@ -83,7 +83,7 @@ impl GroupedStatus {
         causes.sort_by(|a, b| (&a.object, &a.parent).cmp(&(&b.object, &b.parent)));
         let mut routings = BTreeMap::new();
         for row in &list.items {
-            if let Some(routing) = Routing::of(context, &row.object, &row.parent) {
+            if let Some(routing) = HostnamesAndBackends::of(context, &row.object, &row.parent) {
                 routings.insert(routing_key(row), routing);
             }
         }
@@ -91,7 +91,7 @@ impl GroupedStatus {
     }
 
     /// The hostnames and backends of `row`.
-    pub fn routing(&self, row: &StatusRow) -> Option<&Routing> {
+    pub fn routing(&self, row: &StatusRow) -> Option<&HostnamesAndBackends> {
         self.routings.get(&routing_key(row))
     }
 

@@ -9,7 +9,7 @@ use gateway_reports::status::StatusRow;
 use maud::{Markup, html};
 use serde::Deserialize;
 
-use super::search::Search;
+use super::search::SearchWords;
 use super::states::{row_badge, state_counts, state_name};
 use crate::dashboard::api_client::{ErrorPage, PageClient};
 use crate::dashboard::layout::{Page, Tab, code, hidden_note, link, name_and_kind, no_objects};
@@ -37,7 +37,7 @@ pub(in crate::dashboard) async fn page(
 fn content(status: &GroupedStatus, wanted: &ObjectFilter) -> Markup {
     let list = &status.list;
     let kinds: BTreeSet<&str> = list.items.iter().map(|row| row.object.kind.as_str()).collect();
-    let search = Search::new(&wanted.text);
+    let search = SearchWords::new(&wanted.text);
     let matching: Vec<&StatusRow> = list
         .items
         .iter()

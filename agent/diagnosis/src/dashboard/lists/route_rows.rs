@@ -10,7 +10,7 @@ use gateway_reports::grouped_status::GroupedStatus;
 use gateway_reports::status::StatusRow;
 
 use super::route_query::{RouteQuery, SortColumn};
-use super::search::Search;
+use super::search::SearchWords;
 use super::states::state_name;
 use crate::dashboard::timeline::SeriesByRoute;
 
@@ -42,7 +42,11 @@ impl RouteRow<'_> {
 }
 
 /// A row for each Route of `status`, by namespace and name.
-pub(super) fn join<'s>(status: &'s GroupedStatus, traffic: Option<&'s Timeline>, search: &Search) -> Vec<RouteRow<'s>> {
+pub(super) fn join<'s>(
+    status: &'s GroupedStatus,
+    traffic: Option<&'s Timeline>,
+    search: &SearchWords,
+) -> Vec<RouteRow<'s>> {
     let series = SeriesByRoute::new(traffic);
     let mut routes = BTreeMap::new();
     // The list has the worst rows first.
@@ -85,7 +89,7 @@ pub(super) fn select<'r, 's>(
     status: &GroupedStatus,
     routes: &'r [RouteRow<'s>],
     query: &RouteQuery,
-    search: &Search,
+    search: &SearchWords,
 ) -> Vec<&'r RouteRow<'s>> {
     let mut selected = Vec::new();
     for route in routes {
@@ -103,7 +107,7 @@ pub(super) fn select<'r, 's>(
 }
 
 /// Rows that are equal stay in the order of their names.
-fn compare(a: &RouteRow<'_>, b: &RouteRow<'_>, column: SortColumn, search: &Search) -> Ordering {
+fn compare(a: &RouteRow<'_>, b: &RouteRow<'_>, column: SortColumn, search: &SearchWords) -> Ordering {
     // Busy Routes come first, by order of magnitude. The exact rate would reorder the rows with every refresh.
     let urgency = |row: &RouteRow<'_>| {
         (

@@ -14,7 +14,7 @@ use tonic::Status;
 use super::problems;
 use super::route_query::{RouteQuery, SortColumn};
 use super::route_rows::{self, RouteRow};
-use super::search::Search;
+use super::search::SearchWords;
 use super::states::{row_badge, state_counts};
 use crate::dashboard::api_client::{ErrorPage, PageClient};
 use crate::dashboard::charts::{Steps, rate_chart};
@@ -31,7 +31,7 @@ pub(in crate::dashboard) async fn page(client: PageClient, Query(query): Query<R
     let status = listed?;
     let totals = traffic.as_ref().map(|known| &known.totals);
 
-    let search = Search::new(&query.text);
+    let search = SearchWords::new(&query.text);
     let routes = route_rows::join(&status, totals.ok(), &search);
     let selected = route_rows::select(&status, &routes, &query, &search);
     let last_page = selected.len().div_ceil(ROWS_PER_PAGE).max(1);

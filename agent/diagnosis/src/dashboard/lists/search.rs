@@ -10,9 +10,9 @@ use gateway_translate::attachment::hostnames::{Closeness, closeness};
 const UNRELATED: Closeness = Reverse(0);
 
 /// The words of a search, in lower case. A row has to match each of them.
-pub(super) struct Search(Vec<String>);
+pub(super) struct SearchWords(Vec<String>);
 
-impl Search {
+impl SearchWords {
     pub(super) fn new(text: &str) -> Self {
         Self(text.split_whitespace().map(str::to_lowercase).collect())
     }
@@ -94,7 +94,7 @@ mod tests {
             ("shop/home", "*", false),
             ("home www.example.com", "www.example.com", false),
         ] {
-            let found = Search::new(text).matches_fields("shop/cart", &[hostname.to_owned()]);
+            let found = SearchWords::new(text).matches_fields("shop/cart", &[hostname.to_owned()]);
             assert_eq!(found, is_found, "{text} in {hostname}");
         }
     }
