@@ -8,8 +8,8 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use gateway_agent_infra::host::{GUARD_MODE, guard};
 use gateway_agent_infra::shutdown_manager;
-use gateway_agent_support::program::errors::error_text;
 use gateway_agent_support::program::{EXEC_MODE, input_file};
+use gateway_errors::error_text;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tracing::{info, warn};
 

@@ -14,6 +14,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures::StreamExt as _;
+use gateway_errors::error_text;
 use gateway_findings::escape::one_line;
 use gateway_inspect::DASHBOARD_CLUSTER_HEADER;
 use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
@@ -33,7 +34,7 @@ use tower::ServiceExt as _;
 
 use crate::args::connection::ConnectionFlags;
 use crate::client::{AgentLocation, QueryClient, is_socket};
-use crate::cluster::{display_name, error_chain};
+use crate::cluster::display_name;
 
 /// The path of the agent's dashboard.
 const PAGES: &str = "/dashboard";
@@ -227,7 +228,7 @@ impl<'a> DashboardProxy<'a> {
 
         let response = channel.oneshot(upstream_request(head, &identity, form)?).await;
         response.map_err(|error| {
-            let message = format!("{} doesn't respond: {}", self.client.location(), error_chain(&error));
+            let message = format!("{} doesn't respond: {}", self.client.location(), error_text(&error));
             Failure::new(Exit::Undetermined, message)
         })
     }

@@ -8,10 +8,10 @@ use std::{fmt, io};
 
 use bytes::Bytes;
 use gateway_agent_support::http_headers::AGENT_USER_AGENT;
-use gateway_agent_support::program::errors::error_text;
 use gateway_agent_support::program::private_files;
 use gateway_agent_support::program::tasks::spawn;
 use gateway_envoy_process::responses::is_empty_dump;
+use gateway_errors::error_text;
 use gateway_tls_client::ByteStream;
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::Incoming;

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use gateway_agent_support::program::errors::error_text;
+use gateway_errors::error_text;
 use gateway_infra::object::InfraKind;
 use k8s_openapi::api::admissionregistration::v1::{MatchCondition, MutatingWebhook, MutatingWebhookConfiguration};
 use kube::api::PostParams;
@@ -23,6 +23,9 @@ const PATTERNS_PER_ENTRY: usize = 300;
 
 /// How often the entries are restored, since Helm and Argo CD recreate the webhook.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// How often a write is repeated at once after a conflict. The next check tries again.
+const MAX_CONFLICTS: u32 = 5;
 
 /// How long proxies wait for an update. A proxy without its zone is better than no proxy.
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -90,6 +93,7 @@ impl WebhookScope {
     }
 
     async fn write(&self, patterns: &BTreeSet<String>) -> Result<(), kube::Error> {
+        let mut conflicts = 0;
         loop {
             let Some(mut configuration) = self.api.get_opt(&self.name).await? else {
                 return Ok(());
@@ -106,7 +110,7 @@ impl WebhookScope {
                 .await
             {
                 // The CA bundle was written meanwhile.
-                Err(kube::Error::Api(status)) if status.code == 409 => {}
+                Err(kube::Error::Api(status)) if status.code == 409 && conflicts < MAX_CONFLICTS => conflicts += 1,
                 result => return result.map(drop),
             }
         }

@@ -14,9 +14,9 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, ensure};
-use gateway_agent_support::program::errors::error_text;
 use gateway_agent_support::tls::generate::{CertificateOwner, ControlPlaneLocation, GeneratedCertificates};
 use gateway_api::config::DEFAULT_CONTROLLER_NAMESPACE;
+use gateway_errors::error_text;
 
 use self::folder::CertificateFolder;
 use self::plan::{CertgenPlan, CertgenStep, CertificateFinding, CertificateState, ExistingCertificates};

@@ -6,7 +6,7 @@ use std::time::SystemTime;
 use gateway_agent_diagnosis::evidence::EvidenceSources;
 use gateway_agent_diagnosis::keeping::checkpoint::HistoryCheckpoint;
 use gateway_agent_diagnosis::keeping::hand_over::HandOver;
-use gateway_agent_support::program::errors::error_text;
+use gateway_errors::error_text;
 use tracing::warn;
 
 /// What keeps the history beyond this agent.

@@ -22,10 +22,10 @@ use crate::program::logging::LogLevel;
 use crate::program::settings::Settings;
 use gateway_agent_controller::translation::LatestTranslation;
 use gateway_agent_infra::host::Host;
-use gateway_agent_support::program::errors::error_text;
 use gateway_agent_support::program::tasks::Tasks;
 use gateway_agent_xds::cache::SnapshotCache;
 use gateway_agent_xds::ledger::Ledger;
+use gateway_errors::error_text;
 
 /// A running agent. Dropped without [`Agent::shut_down`] it stops serving and leaves its Envoys to their guards.
 pub struct Agent {

@@ -9,7 +9,7 @@ use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_xds::filter_slots::{Renewals, SlotPlan, with_renewals};
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResources};
-use gateway_xds::{MetadataScope, WireCache, usual_name, with_plain_names};
+use gateway_xds::{MetadataScope, WireCache, with_plain_names, without_content_hash};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -120,7 +120,7 @@ impl Snapshot {
             let mut annotated = XdsResources::default();
             for kind in ResourceType::ALL {
                 for sent in self.table.of(kind).iter() {
-                    let translated = sources.of(kind).get(usual_name(&sent.name));
+                    let translated = sources.of(kind).get(without_content_hash(&sent.name));
                     annotated.of_mut(kind).insert(Arc::new(Resource {
                         version: sent.version,
                         ..Resource::clone(translated.unwrap_or(sent))
@@ -250,13 +250,13 @@ impl PublishResult {
 /// The snapshots of all fleets. Clones share their content.
 #[derive(Clone, Debug, Default)]
 pub struct SnapshotCache {
-    slots: Arc<Mutex<BTreeMap<Arc<str>, Slot>>>,
+    fleets: Arc<Mutex<BTreeMap<Arc<str>, FleetEntry>>>,
 }
 
 #[derive(Debug)]
-struct Slot {
+struct FleetEntry {
     sender: watch::Sender<Option<Arc<Snapshot>>>,
-    /// False when the key was removed (or never published) and only its followers keep the slot alive.
+    /// False when the key was removed (or never published) and only its followers keep the fleet alive.
     live: bool,
 }
 
@@ -276,11 +276,13 @@ impl SnapshotCache {
 
     /// Replaces the snapshot of a fleet, if `snapshot` differs from it.
     pub fn publish_snapshot(&self, mut snapshot: Snapshot) -> PublishResult {
-        self.with_slots(|slots| {
-            let slot = slots.entry(Arc::clone(&snapshot.ir_key)).or_insert_with(Slot::empty);
-            let was_live = std::mem::replace(&mut slot.live, true);
+        self.with_fleets(|fleets| {
+            let fleet = fleets
+                .entry(Arc::clone(&snapshot.ir_key))
+                .or_insert_with(FleetEntry::empty);
+            let was_live = std::mem::replace(&mut fleet.live, true);
 
-            let equal = slot.snapshot().filter(|current| current.table == snapshot.table);
+            let equal = fleet.snapshot().filter(|current| current.table == snapshot.table);
             let is_changed = equal.is_none();
             if let Some(current) = equal {
                 // An equal table is published again only for its metadata, or for older proxies that may wait for it.
@@ -290,7 +292,7 @@ impl SnapshotCache {
                 snapshot.envoy = snapshot.envoy.min(current.envoy);
                 snapshot.published_at = current.published_at;
             }
-            slot.sender.send_replace(Some(Arc::new(snapshot)));
+            fleet.sender.send_replace(Some(Arc::new(snapshot)));
             PublishResult::new(was_live, is_changed)
         })
     }
@@ -298,16 +300,16 @@ impl SnapshotCache {
     /// Forgets `ir_key`: proxies that are connected get an empty snapshot, so that they stop serving. New ones wait.
     /// Returns whether there was something to forget.
     pub fn remove(&self, ir_key: &str, at: SystemTime) -> bool {
-        self.with_slots(|slots| {
-            let Some(slot) = slots.get_mut(ir_key) else {
+        self.with_fleets(|fleets| {
+            let Some(fleet) = fleets.get_mut(ir_key) else {
                 return false;
             };
-            let was_live = std::mem::replace(&mut slot.live, false);
-            if slot.sender.receiver_count() == 0 {
-                slots.remove(ir_key);
+            let was_live = std::mem::replace(&mut fleet.live, false);
+            if fleet.sender.receiver_count() == 0 {
+                fleets.remove(ir_key);
             } else if was_live {
                 let empty = Snapshot::new(Arc::from(ir_key), Arc::new(XdsResources::default()), at);
-                slot.sender.send_replace(Some(Arc::new(empty)));
+                fleet.sender.send_replace(Some(Arc::new(empty)));
             }
             was_live
         })
@@ -315,14 +317,19 @@ impl SnapshotCache {
 
     /// The current snapshot of `ir_key`.
     pub fn get(&self, ir_key: &str) -> Option<Arc<Snapshot>> {
-        self.with_slots(|slots| slots.get(ir_key).filter(|slot| slot.live).and_then(Slot::snapshot))
+        self.with_fleets(|fleets| {
+            fleets
+                .get(ir_key)
+                .filter(|fleet| fleet.live)
+                .and_then(FleetEntry::snapshot)
+        })
     }
 
     /// Completes when a proxy has applied the current snapshot of `ir_key`, or at once if none is connected.
     pub async fn applied(&self, ir_key: &str) {
-        let followed = self.with_slots(|slots| {
-            let slot = slots.get(ir_key).filter(|slot| slot.sender.receiver_count() > 0)?;
-            slot.sender.borrow().as_ref().map(|snapshot| snapshot.applied.clone())
+        let followed = self.with_fleets(|fleets| {
+            let fleet = fleets.get(ir_key).filter(|fleet| fleet.sender.receiver_count() > 0)?;
+            fleet.sender.borrow().as_ref().map(|snapshot| snapshot.applied.clone())
         });
         if let Some(applied) = followed {
             applied.cancelled().await;
@@ -331,10 +338,10 @@ impl SnapshotCache {
 
     /// All keys that have a snapshot, in order.
     pub fn keys(&self) -> Vec<Arc<str>> {
-        self.with_slots(|slots| {
-            slots
+        self.with_fleets(|fleets| {
+            fleets
                 .iter()
-                .filter(|(_, slot)| slot.live)
+                .filter(|(_, fleet)| fleet.live)
                 .map(|(key, _)| Arc::clone(key))
                 .collect()
         })
@@ -342,22 +349,22 @@ impl SnapshotCache {
 
     /// Follows `ir_key`, which need not exist yet. A slow follower misses snapshots, never the latest.
     pub fn follow(&self, ir_key: &Arc<str>) -> SnapshotWatch {
-        self.with_slots(|slots| {
-            slots.retain(|_, slot| slot.live || slot.sender.receiver_count() > 0);
-            slots
+        self.with_fleets(|fleets| {
+            fleets.retain(|_, fleet| fleet.live || fleet.sender.receiver_count() > 0);
+            fleets
                 .entry(Arc::clone(ir_key))
-                .or_insert_with(Slot::empty)
+                .or_insert_with(FleetEntry::empty)
                 .sender
                 .subscribe()
         })
     }
 
-    fn with_slots<T>(&self, work: impl FnOnce(&mut BTreeMap<Arc<str>, Slot>) -> T) -> T {
-        work(&mut self.slots.lock().unwrap_or_else(PoisonError::into_inner))
+    fn with_fleets<T>(&self, work: impl FnOnce(&mut BTreeMap<Arc<str>, FleetEntry>) -> T) -> T {
+        work(&mut self.fleets.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
-impl Slot {
+impl FleetEntry {
     fn empty() -> Self {
         Self {
             sender: watch::Sender::new(None),

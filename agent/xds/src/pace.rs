@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 
 use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, LocalityLbEndpoints};
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{Secret, secret};
+use gateway_xds::message::decode::may_mention;
 use gateway_xds::table::{Resource, ResourceType, XdsResourceChange, XdsResources};
-use gateway_xds::usual_name;
+use gateway_xds::without_content_hash;
 use prost::Message as _;
 
 use super::cache::Snapshot;
 use crate::protocol::push::Push;
-use crate::protocol::references::may_mention;
 use crate::protocol::stream::XdsStream;
 
 /// The types whose changes are paced. They go together, since a route needs its clusters.
@@ -155,7 +155,11 @@ pub(crate) fn with_urgent_changes(released: &Snapshot, latest: &Snapshot) -> Opt
             if let XdsResourceChange::Updated(resource) = change
                 && released.table.of(kind).get(&resource.name).is_some()
                 && can_go_ahead(released, latest, kind, resource)
-                && let Some(with_metadata) = latest.metadata.translated.of(kind).get(usual_name(&resource.name))
+                && let Some(with_metadata) = latest
+                    .metadata
+                    .translated
+                    .of(kind)
+                    .get(without_content_hash(&resource.name))
             {
                 table.of_mut(kind).insert(Arc::clone(resource));
                 translated.of_mut(kind).insert(Arc::clone(with_metadata));
@@ -210,7 +214,7 @@ fn keeps_its_backends(old: &Snapshot, new: &Snapshot, name: &str) -> bool {
 
     let localities = |snapshot: &Snapshot| {
         let endpoints = snapshot.metadata.translated.of(ResourceType::Endpoints);
-        let resource = endpoints.get(usual_name(name))?;
+        let resource = endpoints.get(without_content_hash(name))?;
         Some(ClusterLoadAssignment::decode(&*resource.body).ok()?.endpoints)
     };
     let Some(old_localities) = localities(old) else {

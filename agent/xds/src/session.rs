@@ -11,7 +11,7 @@ use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, Disc
 use gateway_agent_support::program::waiting::{sleep_until, with_jitter};
 use gateway_xds::filter_slots::SLOT_TYPE_URL;
 use gateway_xds::table::ResourceType;
-use gateway_xds::{usual_name, with_usual_names};
+use gateway_xds::{with_usual_names, without_content_hash};
 use prost::Message as _;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::{Stream as AsyncStream, StreamExt};
@@ -28,9 +28,9 @@ use super::pace::Pacer;
 use super::rate_limit_wait::RateLimitWait;
 use super::trial::queue::TrialQueue;
 use crate::node::{has_slot_filters, is_envoy};
+use crate::protocol::framing::ResponseChunks;
 use crate::protocol::push::Push;
 use crate::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVariant};
-use crate::protocol::wire::ResponseChunks;
 use crate::protocol::{delta, sotw};
 
 /// A request of either xDS variant.
@@ -389,7 +389,7 @@ impl<R: Request> Session<R> {
         for (name, rejected) in self.stream.rejected(kind) {
             let published = self.stream.published_resource(kind, name, rejected.version);
             resources.push(RejectedResource {
-                name: usual_name(published.map_or(name, |resource| &resource.name)).into(),
+                name: without_content_hash(published.map_or(name, |resource| &resource.name)).into(),
                 text: with_usual_names(&rejected.text).into(),
                 version: format!(
                     "{:016x}",
@@ -511,7 +511,7 @@ impl<R: Request> Session<R> {
         for routes in self.stream.take_renewed_routes() {
             tracing::warn!(
                 node = %self.node.id,
-                listener = usual_name(&routes),
+                listener = without_content_hash(&routes),
                 "draining a listener, because replaced JWT filters with a remote JWKS have used up its filter slots"
             );
         }
@@ -546,7 +546,7 @@ impl<R: Request> Session<R> {
         let mut held = Vec::new();
         for (kind, name, hold) in self.stream.held() {
             let change = HeldChange {
-                name: usual_name(name).into(),
+                name: without_content_hash(name).into(),
                 removal: hold.removal,
                 because: with_usual_names(&hold.because.to_string()).into_owned(),
             };

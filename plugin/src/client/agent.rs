@@ -9,6 +9,7 @@ use std::time::Duration;
 use gateway_api::any_object::AnyObject;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::names::WITH_STATUS_METADATA;
+use gateway_errors::error_text;
 use gateway_findings::extension_kind::as_typed;
 use gateway_findings::query::{ExplainKind, ExplainQuery};
 use gateway_findings::report::Report;
@@ -46,7 +47,7 @@ use super::agent_errors::{connection_failure, is_connection_error, refused, tunn
 use super::location::{AgentLocation, local, url};
 use super::queries::{Queries, manifest, needs_agent};
 use crate::args::connection::ConnectionFlags;
-use crate::cluster::{self, Cluster, PLUGIN_USER_AGENT, error_chain};
+use crate::cluster::{self, Cluster, PLUGIN_USER_AGENT};
 use crate::tunnel;
 
 /// The maximum size of a response, in bytes. Thousands of rows take a few MiB.
@@ -613,7 +614,7 @@ async fn plaintext_channel(addresses: &[String]) -> Result<Channel, Failure> {
             })?;
         match endpoint.connect().await {
             Ok(channel) => return Ok(channel),
-            Err(error) => failed_attempts.push(format!("{address} ({})", error_chain(&error))),
+            Err(error) => failed_attempts.push(format!("{address} ({})", error_text(&error))),
         }
     }
     Err(Failure::new(

@@ -1,11 +1,11 @@
 //! Turns the errors of a call to the agent into failures with hints.
 
+use gateway_errors::error_text;
 use gateway_plugin_input::exit::{ASK_FOR_PERMISSION, Exit, Failure, FailureCause};
 use tonic::{Code, Status};
 
 use super::location::AgentLocation;
 use crate::args::connection::ConnectionFlags;
-use crate::cluster::error_chain;
 
 /// The commands that give the agent a token with which it shows the HTTPRoutes of the current namespace.
 const AGENT_TOKEN_COMMANDS: [&str; 4] = [
@@ -54,7 +54,7 @@ pub(super) fn refused(location: &AgentLocation, connection: &ConnectionFlags, st
 pub(super) fn connection_failure(location: &AgentLocation, error: &(dyn std::error::Error + 'static)) -> Failure {
     Failure::new(
         Exit::Undetermined,
-        format!("{location} doesn't respond: {}", error_chain(error)),
+        format!("{location} doesn't respond: {}", error_text(error)),
     )
 }
 

@@ -1,16 +1,9 @@
-//! Words the errors of the API server and of the client libraries.
+//! The failures for the errors of the API server and of a kubeconfig.
 
-use std::error::Error;
-
+use gateway_errors::{SUPPORTED_KEYS, error_text};
 use gateway_plugin_input::exit::{Exit, Failure, FailureCause};
-use hyper_util::client::legacy;
-use kube::client::{AuthError, RustlsTlsError};
-use kube::config::KubeconfigError;
-use tokio_rustls::rustls::pki_types::pem;
-use tokio_rustls::rustls::{self, AlertDescription, CertificateError};
-
-/// What the TLS library can sign and verify with.
-const SUPPORTED_KEYS: &str = "the plugin supports RSA with 2048 bits or more, P-256, P-384 and Ed25519, but not P-521";
+use kube::client::RustlsTlsError;
+use tokio_rustls::rustls;
 
 /// The failure for a kubeconfig that can't be used.
 pub(super) fn unusable(why: &str) -> Failure {
@@ -19,7 +12,7 @@ pub(super) fn unusable(why: &str) -> Failure {
 
 /// The failure for a configuration that kube can't build a client from.
 pub(super) fn client_build_error(error: &kube::Error) -> Failure {
-    let why = error_chain(error);
+    let why = error_text(error);
     let failure = match error {
         _ if why.contains("UnsupportedCertVersion") => {
             unusable("its client certificate is an X.509 version 1 certificate, and only version 3 is supported")
@@ -53,112 +46,9 @@ pub fn failure_from_kube_error(what: &str, error: &kube::Error) -> Failure {
         }
         other => Failure::new(
             Exit::Undetermined,
-            format!("the API server can't be reached: {}", error_chain(other)),
+            format!("the API server can't be reached: {}", error_text(other)),
         )
         .hint("check the cluster with `kubectl config get-contexts`, or choose another one with --context"),
-    }
-}
-
-/// An error and its causes on one line, without repetitions. Use it instead of `Display`, which prints Rust's debug
-/// format for the errors of kube, tonic and rustls.
-pub fn error_chain(error: &(dyn Error + 'static)) -> String {
-    if let Some(text) = text_without_credentials(error).or_else(|| library_error_text(error)) {
-        return text;
-    }
-    let text = match error.downcast_ref::<tonic::Status>() {
-        Some(status) if status.message().is_empty() => status.code().description().to_owned(),
-        Some(status) => status.message().to_owned(),
-        None => error.to_string(),
-    };
-    let Some(cause) = error.source() else {
-        return text;
-    };
-
-    // Many errors quote their cause.
-    let quoted = cause.to_string();
-    if text.contains(&quoted) {
-        text.replacen(&quoted, &error_chain(cause), 1)
-    } else {
-        format!("{text}: {}", error_chain(cause))
-    }
-}
-
-/// The text of an error whose own text is of no use; `None` for any other.
-fn library_error_text(error: &(dyn Error + 'static)) -> Option<String> {
-    if let Some(wrapper) = error.downcast_ref::<std::io::Error>() {
-        return Some(error_chain(wrapper.get_ref()?));
-    }
-    if let Some(rustls::Error::InvalidCertificate(fault)) = error.downcast_ref::<rustls::Error>() {
-        return certificate_fault_text(fault);
-    }
-    if let Some(rustls::Error::AlertReceived(AlertDescription::HandshakeFailure)) = error.downcast_ref() {
-        return Some(format!(
-            "the server refused the TLS handshake, perhaps because of the type of its key: {SUPPORTED_KEYS}"
-        ));
-    }
-    if error.is::<legacy::Error>() {
-        return Some(error_chain(error.source()?));
-    }
-    match error.downcast_ref::<kube::Error>()? {
-        kube::Error::Api(status) if status.message.is_empty() => {
-            Some(format!("the API server returned status {}", status.code))
-        }
-        kube::Error::Api(status) => Some(status.message.clone()),
-        kube::Error::Service(_) | kube::Error::HyperError(_) => Some(error_chain(error.source()?)),
-        _ => None,
-    }
-}
-
-/// The text of an error whose own text may quote a token, a password or a key; `None` for any other.
-fn text_without_credentials(error: &(dyn Error + 'static)) -> Option<String> {
-    if let Some(KubeconfigError::Parse(cause)) = error.downcast_ref() {
-        let what = "invalid YAML, or a missing or mistyped field";
-        return Some(match cause.location() {
-            Some(at) => format!("line {}, column {}: {what}", at.line(), at.column()),
-            None => what.to_owned(),
-        });
-    }
-    if error.is::<pem::Error>() {
-        return Some("a PEM block is malformed; check its line breaks".to_owned());
-    }
-    if let Some(AuthError::AuthExecRun { out, .. }) = error.downcast_ref() {
-        let stderr = String::from_utf8_lossy(&out.stderr);
-        return Some(format!(
-            "the credential plugin failed ({}): {}",
-            out.status,
-            stderr.trim()
-        ));
-    }
-    match error.downcast_ref()? {
-        kube::Error::ProxyProtocolUnsupported { proxy_url } | kube::Error::ProxyProtocolDisabled { proxy_url, .. } => {
-            let scheme = proxy_url.scheme_str().unwrap_or_default();
-            Some(format!("the proxy's URL has the unsupported scheme `{scheme}`"))
-        }
-        _ => None,
-    }
-}
-
-fn certificate_fault_text(fault: &CertificateError) -> Option<String> {
-    match fault {
-        CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-            Some("the server's certificate is signed by an untrusted CA".to_owned())
-        }
-        CertificateError::NotValidForNameContext { expected, .. } => Some(format!(
-            "the server's certificate is not valid for {}",
-            expected.to_str()
-        )),
-        CertificateError::UnsupportedSignatureAlgorithmContext { .. }
-        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => Some(format!(
-            "the server's certificate has an unsupported signature: {SUPPORTED_KEYS}"
-        )),
-        // rustls doesn't export the type of this error.
-        CertificateError::Other(reason) if reason.to_string().contains("CaUsedAsEndEntity") => Some(
-            "the server's certificate is a CA certificate (CA:TRUE), which the plugin doesn't accept from a server; \
-             have it issued again with basicConstraints=CA:FALSE"
-                .to_owned(),
-        ),
-        CertificateError::Other(reason) => Some(format!("the certificate is invalid: {reason}")),
-        _ => None,
     }
 }
 
@@ -178,19 +68,5 @@ mod tests {
         assert_eq!(forbidden.short_reason(), "you may not list pods");
         assert!(!failure(500).is_forbidden() && !Failure::usage("you may not do that").is_forbidden());
         assert_eq!(failure(500).short_reason(), "can't list pods: no: never");
-    }
-
-    #[test]
-    fn errors_of_kube_and_tonic_are_worded_without_their_debug_format() {
-        let status = kube::core::Status::failure("pods is forbidden", "Forbidden").with_code(403);
-        let mut wrapper = tonic::Status::unknown("transport error");
-        wrapper.set_source(std::sync::Arc::new(kube::Error::Api(status.boxed())));
-        assert_eq!(error_chain(&wrapper), "transport error: pods is forbidden");
-
-        let untrusted = std::io::Error::other(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer));
-        assert_eq!(
-            error_chain(&kube::Error::Service(Box::new(untrusted))),
-            "the server's certificate is signed by an untrusted CA"
-        );
     }
 }

@@ -4,13 +4,14 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use gateway_errors::error_text;
 use gateway_plugin_input::exit::{Exit, Failure};
 use hyper::Uri;
 use kube::Config;
 use kube::config::{AuthInfo, Context, KubeConfigOptions, Kubeconfig, KubeconfigError};
 use secrecy::ExposeSecret as _;
 
-use super::errors::{error_chain, unusable};
+use super::errors::unusable;
 use super::http::{proxy_for, set_user_agent};
 use super::stored_user::StoredUser;
 use crate::args::connection::ConnectionFlags;
@@ -104,7 +105,7 @@ pub(super) async fn configuration(
         configuration_from_files(&files, &options).await?
     } else if places.in_pod {
         (
-            Config::incluster().map_err(|error| unusable(&error_chain(&error)))?,
+            Config::incluster().map_err(|error| unusable(&error_text(&error)))?,
             None,
         )
     } else {
@@ -257,11 +258,7 @@ fn unset_empty_fields(kubeconfig: &mut Kubeconfig) {
 fn unreadable(path: &Path, error: &KubeconfigError) -> Failure {
     Failure::new(
         Exit::BadInput,
-        format!(
-            "the kubeconfig {} can't be read: {}",
-            path.display(),
-            error_chain(error)
-        ),
+        format!("the kubeconfig {} can't be read: {}", path.display(), error_text(error)),
     )
 }
 
@@ -289,7 +286,7 @@ fn kubeconfig_error(error: &KubeconfigError, context_names: &[String]) -> Failur
         KubeconfigError::LoadClusterOfContext(name) => {
             Failure::usage(format!("the kubeconfig has no cluster `{name}`"))
         }
-        other => unusable(&error_chain(other)),
+        other => unusable(&error_text(other)),
     }
 }
 

@@ -22,7 +22,7 @@ use tower::util::MapRequestLayer;
 
 use self::credentials::RenewableToken;
 use self::errors::client_build_error;
-pub use self::errors::{error_chain, failure_from_kube_error};
+pub use self::errors::failure_from_kube_error;
 pub use self::http::{PLUGIN_USER_AGENT, proxy_for, web_client_config};
 use self::kubeconfig::{KubeconfigLocations, configuration};
 pub use self::kubeconfig::{display_name, is_configured};

@@ -8,6 +8,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use gateway_documents::pointer::string_at;
+use gateway_errors::error_text;
 use gateway_plugin_input::exit::{Exit, Failure};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
@@ -18,7 +19,6 @@ use kube::Client;
 use kube::client::Body;
 use serde_json::Value;
 
-use super::errors::error_chain;
 use super::http::web_client_config;
 use super::runtime::block_on;
 use super::stored_user::{ProviderSettings, StoredUser};
@@ -196,7 +196,7 @@ impl<'s> IssuerClient<'s> {
 
     /// The status and the body of the response. A body that isn't JSON is null.
     async fn send(&self, url: &str, request: request::Builder, body: Body) -> Result<(StatusCode, Value), String> {
-        let failed = |error: &(dyn std::error::Error + 'static)| format!("{url}: {}", error_chain(error));
+        let failed = |error: &(dyn std::error::Error + 'static)| format!("{url}: {}", error_text(error));
         let uri = url.parse::<Uri>().map_err(|error| failed(&error))?;
         let mut config = web_client_config(&uri).map_err(|failure| failure.to_string())?;
         config.root_cert.clone_from(&self.authorities);

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use gateway_documents::pointer::optional_string_at;
+use gateway_errors::error_text;
 use gateway_findings::shell::ShellCommand;
 use gateway_install::{InstallKind, InstallObject, InstallStep, MANAGED_BY, MANAGER};
 use gateway_plugin_input::exit::{Exit, Failure};
@@ -18,7 +19,7 @@ use tonic::codegen::http::{Request, Response, StatusCode, Uri};
 use super::objects::annotation;
 use super::version::{self, Version};
 use crate::args::installation::install::Channel;
-use crate::cluster::{error_chain, web_client_config};
+use crate::cluster::web_client_config;
 
 /// The version that is installed by default.
 pub const VERSION: &str = "v1.7.0";
@@ -249,7 +250,7 @@ impl Download<'_> {
     /// Sends one request, through the proxy that the environment selects.
     async fn get(&self, uri: &Uri) -> Result<Response<Body>, Failure> {
         let config = web_client_config(uri)?;
-        let client = kube::Client::try_from(config).map_err(|error| self.failure(&error_chain(&error)))?;
+        let client = kube::Client::try_from(config).map_err(|error| self.failure(&error_text(&error)))?;
 
         let path = uri.path_and_query().map_or("/", PathAndQuery::as_str);
         let request = Request::get(path)
@@ -258,13 +259,13 @@ impl Download<'_> {
         client
             .send(request)
             .await
-            .map_err(|error| self.failure(&error_chain(&error)))
+            .map_err(|error| self.failure(&error_text(&error)))
     }
 
     async fn read_body(&self, body: Body) -> Result<String, Failure> {
         let collected = Limited::new(body, MAX_DOWNLOAD_BYTES).collect().await;
         let bytes = collected
-            .map_err(|error| self.failure(&error_chain(&*error)))?
+            .map_err(|error| self.failure(&error_text(&*error)))?
             .to_bytes();
         String::from_utf8(bytes.to_vec()).map_err(|_| self.failure("the response is not UTF-8 text"))
     }

@@ -14,6 +14,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::stream::FuturesUnordered;
+use gateway_errors::error_text;
 use gateway_findings::shell::ShellCommand;
 use gateway_install::{API_PORT, AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, InstallKind, NAME, TUNNEL_PORT};
 use gateway_plugin_input::exit::{Exit, Failure, FailureCause};
@@ -38,7 +39,7 @@ use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tower::{Layer as _, ServiceExt as _};
 
 use self::attempts::{Attempt, AttemptError, first_success, race, repeat};
-use crate::cluster::{Cluster, error_chain, failure_from_kube_error};
+use crate::cluster::{Cluster, failure_from_kube_error};
 use crate::installation::facts::manager::AgentManager;
 use crate::installation::live::{Lookup, list_typed, lookup};
 use crate::installation::objects::{API_PORT_NAME, CONTROL_PLANE_SELECTOR, is_from_helm_chart, is_ours};
@@ -185,7 +186,7 @@ async fn by_service(
 }
 
 fn lost(error: impl std::error::Error + 'static) -> AttemptError {
-    AttemptError::Lost(error_chain(&error))
+    AttemptError::Lost(error_text(&error))
 }
 
 /// The error of a request to the API server. `what` describes the request, such as `list pods`.
@@ -375,7 +376,7 @@ fn client_certificate(config: &Config) -> Result<Option<Arc<dyn ResolvesClientCe
     let tls = config.rustls_client_config().map_err(|error| {
         let message = format!(
             "the credentials of the kubeconfig can't be used: {}",
-            error_chain(&error)
+            error_text(&error)
         );
         Failure::new(Exit::BadInput, message)
     })?;
@@ -419,7 +420,7 @@ async fn authorization(config: &Config) -> Result<Option<HeaderValue>, Failure> 
             format!("the kubeconfig's user can't be authenticated: {why}"),
         )
     };
-    let Some(layer) = config.auth_layer().map_err(|error| failed(error_chain(&error)))? else {
+    let Some(layer) = config.auth_layer().map_err(|error| failed(error_text(&error)))? else {
         return Ok(None);
     };
     // kube reveals the header only by adding it to a request. This service sends nothing, and responds with the header.
@@ -428,7 +429,7 @@ async fn authorization(config: &Config) -> Result<Option<HeaderValue>, Failure> 
         std::future::ready(Ok::<_, tower::BoxError>(Response::new(header)))
     });
     let response = layer.layer(echo_header).oneshot(Request::new(Body::empty())).await;
-    let header = response.map_err(|error| failed(error_chain(&*error)))?.into_body();
+    let header = response.map_err(|error| failed(error_text(&*error)))?.into_body();
 
     // A password is never sent to the agent.
     Ok(header.filter(|header| header.to_str().is_ok_and(|header| header.starts_with("Bearer "))))
@@ -469,7 +470,7 @@ async fn encrypt(stream: Box<dyn ByteStream>, tls: &TlsConnector) -> Attempt<Tun
         let cause = error.get_ref();
         let is_tls_error = cause.is_some_and(|cause| cause.is::<tokio_rustls::rustls::Error>());
         if is_tls_error {
-            AttemptError::Untrusted(error_chain(&error))
+            AttemptError::Untrusted(error_text(&error))
         } else {
             AttemptError::Lost(format!(
                 "the connection closed before the agent responded ({})",

@@ -11,7 +11,7 @@ use gateway_reports::facts::provenance::source_object;
 use gateway_reports::traffic::services::clusters_by_policy;
 use gateway_xds::message::json::to_json;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
-use gateway_xds::{plain_name, with_usual_names};
+use gateway_xds::{with_usual_names, without_hashes};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -350,7 +350,7 @@ fn item_without_contents(context: &ExplainContext<'_>, ir_key: &str, kind: Resou
     ResourceItem {
         fleet: ir_key.to_owned(),
         resource_type: kind.label().to_owned(),
-        name: plain_name(name).to_owned(),
+        name: without_hashes(name).to_owned(),
         object: resource_owner(context, ir_key, kind, name),
         version: String::new(),
         state: None,
@@ -401,7 +401,7 @@ fn cluster_owner(context: &ExplainContext<'_>, ir_key: &str, cluster: &str) -> O
 
 /// The Gateway that a listener or its route configuration is named after.
 fn gateway_of_listener(context: &ExplainContext<'_>, name: &str) -> Option<ReportedObject> {
-    let mut steps = plain_name(name).split('/');
+    let mut steps = without_hashes(name).split('/');
     let key = ObjectKey::new(steps.next()?, steps.next()?);
     let has_listener_name = steps.next().is_some();
     if !has_listener_name || context.outcome.resources.gateways().get(&key).is_none() {
@@ -429,14 +429,14 @@ fn differing_fields(kind: ResourceType, wanted: &Resource, actual: &Resource) ->
     }
 
     // The hashes in names are only shown if nothing else differs.
-    let differences = diff_leaves(&without_hashes(&wanted), &without_hashes(&actual));
+    let differences = diff_leaves(&leaves_without_hashes(&wanted), &leaves_without_hashes(&actual));
     if differences.is_empty() {
         return diff_leaves(&wanted, &actual);
     }
     differences
 }
 
-fn without_hashes(leaves: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+fn leaves_without_hashes(leaves: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let mut leaves = leaves.clone();
     for value in leaves.values_mut() {
         *value = with_usual_names(value).into_owned();

@@ -11,8 +11,8 @@ use gateway_evidence::processes::ProxyProcess;
 use gateway_findings::report::{API_VERSION, ReportedObject};
 use gateway_findings::words::{age, count};
 use gateway_resources::Resources;
-use gateway_xds::plain_name;
 use gateway_xds::table::{ResourceType, XdsResources};
+use gateway_xds::without_hashes;
 use serde::{Deserialize, Serialize};
 
 use crate::facts::ExplainContext;
@@ -478,7 +478,7 @@ fn served_type(
         served.state = ProxyState::Current;
     } else if let Some((PendingUpdate { name, because }, others)) = held.split_first() {
         let others = and_more(others.len(), "change");
-        served.why = format!("{} is pending: {because}{others}", plain_name(name));
+        served.why = format!("{} is pending: {because}{others}", without_hashes(name));
         served.blame = first_object_named_in(context, &served.why);
     } else if sent.as_ref() == Some(&latest) {
         served.why = "update sent, not acknowledged yet".to_owned();

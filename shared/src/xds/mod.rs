@@ -18,6 +18,9 @@ pub use crate::xds as aliases;
 pub use self::hook_response_error as unfit;
 #[deprecated]
 #[doc(hidden)]
+pub use self::{without_content_hash as usual_name, without_hashes as plain_name};
+#[deprecated]
+#[doc(hidden)]
 pub type Options = XdsBuildOptions;
 #[deprecated]
 #[doc(hidden)]
@@ -34,6 +37,9 @@ pub type Translated = TranslatedXds;
 
 pub mod message {
     pub use gateway_xds::message::*;
+
+    #[expect(hidden_glob_reexports, reason = "not released")]
+    mod decode {}
 
     pub mod json {
         pub use gateway_xds::message::json::*;

@@ -72,8 +72,9 @@ impl ListenerAdditions {
     }
 }
 
-/// A route configuration's name without the filter hash, as Envoy Gateway names it.
-pub fn plain_name(name: &str) -> &str {
+/// The *plain name* of a resource, as Envoy Gateway names it: without its content hash and, for a route configuration,
+/// its filter hash.
+pub fn without_hashes(name: &str) -> &str {
     name.split_once(HASH_SEPARATOR).map_or(name, |(plain, _)| plain)
 }
 
@@ -97,7 +98,7 @@ fn name_with_filter_hash(name: &str, manager: &HttpConnectionManager, chain_sett
 pub fn with_plain_names(table: &XdsResources) -> XdsResources {
     let mut table = table.clone();
     rename(&mut table, &ListenerAdditions::default(), |name, _, _| {
-        plain_name(name).to_owned()
+        without_hashes(name).to_owned()
     });
     table
 }

@@ -27,7 +27,7 @@ pub use cluster::dns::{dns_names, without_dns_wait};
 pub use cluster::empty::NAME as EMPTY_CLUSTER;
 pub use cluster::external_service::service_cluster;
 pub use extension_hooks::{FAILED_CLOSED, FAILED_OPEN, HookResults, ValidationCache, hook_response_error, objects_in};
-pub use filter_hash::{plain_name, with_plain_names};
+pub use filter_hash::{with_plain_names, without_hashes};
 pub use http_filters::compression::compressor_library;
 pub use http_filters::http_filter_effects;
 #[doc(hidden)]
@@ -39,7 +39,7 @@ pub use route::host_guards::is_well_formed_host;
 pub use route::misdirected::is_misdirected_host;
 pub use route::retry::RETRY_ON_HEADER;
 pub use table::cache::XdsBuildCache;
-pub use table::hashed_name::{HASH_MARK, usual_name, with_usual_names};
+pub use table::hashed_name::{HASH_MARK, with_usual_names, without_content_hash};
 #[doc(hidden)]
 pub use table::metadata_scope::MetadataScope;
 pub use telemetry::access_log::DEFAULT_FIELDS as DEFAULT_LOG_FIELDS;

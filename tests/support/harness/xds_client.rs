@@ -14,7 +14,7 @@ use envoy_types::pb::google::rpc::Status;
 use gateway_pipeline_tests::proxy_config::referenced_names;
 use gateway_xds::message::json::to_json;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
-use gateway_xds::usual_name;
+use gateway_xds::without_content_hash;
 use serde_json::Value;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
@@ -72,7 +72,7 @@ impl ReceivedResources {
 
     /// One resource, by its usual name.
     pub fn get(&self, kind: ResourceType, name: &str) -> Option<&Value> {
-        let (_, resource) = self.of(kind).find(|(sent, _)| usual_name(sent) == name)?;
+        let (_, resource) = self.of(kind).find(|(sent, _)| without_content_hash(sent) == name)?;
         Some(resource)
     }
 

@@ -6,9 +6,9 @@ use std::sync::atomic::AtomicI64;
 use std::time::{Duration, Instant};
 
 use gateway_agent_support::metrics::Metrics;
-use gateway_agent_support::program::errors::error_text;
 use gateway_agent_support::program::tasks::Tasks;
 use gateway_agent_support::program::waiting::plus_jitter;
+use gateway_errors::error_text;
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{ObjectMeta, PostParams};

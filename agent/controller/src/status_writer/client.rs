@@ -2,9 +2,9 @@
 
 use gateway_agent_provider::kube::StatusCache;
 use gateway_agent_support::cluster::requests::names_object;
-use gateway_agent_support::program::errors::error_text;
 use gateway_api::kinds::KindNames;
 use gateway_api::raw_object::split_extension_key;
+use gateway_errors::error_text;
 use gateway_translate::status::subjects::StatusSubject;
 use kube::Client;
 use kube::api::{PatchParams, PostParams};

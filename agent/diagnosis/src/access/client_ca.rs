@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway_agent_support::program::errors::error_text;
 use gateway_agent_support::program::waiting::send_if_changed;
 use gateway_agent_support::tls::server_config::{ClientCertPolicy, certificates};
+use gateway_errors::error_text;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{Api, Client};
 use tokio::sync::watch;

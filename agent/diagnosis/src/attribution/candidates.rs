@@ -21,7 +21,7 @@ use gateway_reports::layers::nack::objects_in_fleet;
 use gateway_resources::Resources;
 use gateway_resources::references::{referenced_by_object, referenced_by_value};
 use gateway_xds::table::ResourceType;
-use gateway_xds::usual_name;
+use gateway_xds::without_content_hash;
 use serde_json::Value;
 
 /// An object that may have caused a NACK.
@@ -182,7 +182,7 @@ fn listener_secrets(target: &TrialTarget, outcome: &PipelineOutput) -> Vec<AnyOb
         let gateway = AnyObject::Gateway(Arc::clone(&member.gateway));
         for parent in sets.map(AnyObject::ListenerSet).chain([gateway]) {
             let mut certificates = referenced_by_object(&parent, ObjectKind::Secret);
-            certificates.retain(|secret| secret.to_string() == usual_name(&target.name));
+            certificates.retain(|secret| secret.to_string() == without_content_hash(&target.name));
             ids.extend(certificates.into_iter().map(|secret| (ObjectKind::Secret, secret)));
         }
 

@@ -9,8 +9,8 @@ use gateway_agent_controller::translation::PublishedTranslation;
 use gateway_agent_xds::ledger::{Ledger, RejectedResource};
 use gateway_agent_xds::trial::TrialTarget;
 use gateway_resources::Resources;
-use gateway_xds::plain_name;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
+use gateway_xds::without_hashes;
 
 /// How many recent translations are kept, besides those that proxies have or are applying.
 const HISTORY_LENGTH: usize = 16;
@@ -51,7 +51,9 @@ impl NackedResource {
 
     /// Whether `other` is a rejection of the same resource, in any version.
     fn is_same_resource(&self, other: &Self) -> bool {
-        self.ir_key == other.ir_key && self.kind == other.kind && plain_name(&self.name) == plain_name(&other.name)
+        self.ir_key == other.ir_key
+            && self.kind == other.kind
+            && without_hashes(&self.name) == without_hashes(&other.name)
     }
 }
 

@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use gateway_agent_controller::translation::{LatestTranslation, PublishedTranslation};
-use gateway_agent_support::program::errors::error_text;
 use gateway_agent_xds::ledger::Ledger;
 use gateway_api::status::live::LiveFleets;
+use gateway_errors::error_text;
 use gateway_evidence::live::{MaybeKnown, RateLimitFacts};
 use gateway_pipeline::PipelineOutput;
 use gateway_translate::engine::assembly::RouteId;

@@ -21,7 +21,7 @@ use gateway_evidence::requests::RuleId;
 use gateway_ir::destination::BackendCluster;
 use gateway_reports::facts::evidence_scope::ClusterSelection;
 use gateway_xds::table::{ResourceType, XdsResources};
-use gateway_xds::{plain_name, rate_limit_service, usual_name};
+use gateway_xds::{rate_limit_service, without_content_hash, without_hashes};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::clusters::{self, StatsReading};
@@ -89,7 +89,7 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
     facts.routes = routes;
     for name in &mut facts.routes {
         if served.iter().any(|served| **served == **name) {
-            name.truncate(usual_name(name).len());
+            name.truncate(without_content_hash(name).len());
         }
     }
     facts.asked_at = milliseconds(SystemTime::now());
@@ -260,11 +260,11 @@ fn outdated_route_configurations<'l>(loaded: &'l [String], served: &[Arc<str>]) 
     let mut missing: Vec<&str> = Vec::new();
     for name in served {
         if !loaded.iter().any(|loaded_name| *loaded_name == **name) {
-            missing.push(plain_name(name));
+            missing.push(without_hashes(name));
         }
     }
     let loaded = loaded.iter().map(String::as_str);
-    loaded.filter(|name| missing.contains(&plain_name(name))).collect()
+    loaded.filter(|name| missing.contains(&without_hashes(name))).collect()
 }
 
 /// When the selected clusters were last updated. The dump is empty unless a few clusters are selected by name.

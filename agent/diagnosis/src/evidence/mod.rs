@@ -305,7 +305,8 @@ impl EvidenceSources {
             }
         };
         let (delivery, listed) = tokio::join!(self.settled_delivery(concern), list_fleets);
-        let containers = self.containers(&listed, concern);
+        let containers = Self::containers(&listed, concern);
+        self.record_last_exits(&containers);
         let inputs = FleetInputs { delivery, listed, host };
 
         let mut queries = Vec::new();

@@ -13,7 +13,7 @@ use gateway_agent_history::keeper::HandOverBatch;
 use gateway_agent_history::request_log::replica_history::ReplicaHistory;
 use gateway_agent_history::request_log::roster::{Departures, ReplicaRoster, ReplicaRun};
 use gateway_agent_support::cluster::replicas::{QUERY_TIMEOUT, Replica, ReplicaClient};
-use gateway_agent_support::program::errors::error_text;
+use gateway_errors::error_text;
 use gateway_evidence::live::ProxyFacts;
 use gateway_evidence::requests::{RequestScope, RuleId, RuleRequests};
 use gateway_proto::v1::{ConnectedRequest, ConnectedResponse};

@@ -19,7 +19,7 @@ use gateway_pipeline::PipelineOutput;
 use gateway_xds::filter_slots::{Renewals, latest_renewals, with_renewals};
 use gateway_xds::message::json::from_json;
 use gateway_xds::table::{ResourceType, ResourcesOfType};
-use gateway_xds::usual_name;
+use gateway_xds::without_content_hash;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
@@ -191,7 +191,7 @@ async fn fetch_resources(
         resources.extend(fetch_section(admin, kind, &section, snapshot).await?);
     }
     for resource in &mut resources {
-        resource.name.truncate(usual_name(&resource.name).len());
+        resource.name.truncate(without_content_hash(&resource.name).len());
     }
     Ok(resources)
 }
@@ -261,7 +261,7 @@ fn drop_replaced(loaded: &mut Vec<ProxyResource>, sent: &ResourcesOfType) {
     loaded.retain(|resource| !sent.has_no_successor(&resource.name));
     loaded.sort_by_cached_key(|resource| (sent.get(&resource.name).is_none(), std::cmp::Reverse(resource.updated)));
     let mut seen = BTreeSet::new();
-    loaded.retain(|resource| seen.insert((usual_name(&resource.name).to_owned(), resource.warming)));
+    loaded.retain(|resource| seen.insert((without_content_hash(&resource.name).to_owned(), resource.warming)));
 }
 
 /// The field mask for the name, the version and the update time of resources that the dump has under `field`.

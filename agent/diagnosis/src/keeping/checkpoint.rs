@@ -8,8 +8,8 @@ use std::time::{Duration, Instant, SystemTime};
 
 use gateway_agent_history::keeper::HistoryKeeper;
 use gateway_agent_history::request_log::roster::Departures;
-use gateway_agent_support::program::errors::error_text;
 use gateway_agent_support::program::private_files::private_folder;
+use gateway_errors::error_text;
 use tracing::warn;
 
 const FOLDER: &str = "history";

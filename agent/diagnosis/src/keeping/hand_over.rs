@@ -7,8 +7,8 @@ use anyhow::anyhow;
 use gateway_agent_history::journal::milliseconds;
 use gateway_agent_history::keeper::{HandOverBatch, HistoryKeeper};
 use gateway_agent_support::cluster::replicas::Replica;
-use gateway_agent_support::program::errors::error_text;
 use gateway_agent_xds::ledger::Ledger;
+use gateway_errors::error_text;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 

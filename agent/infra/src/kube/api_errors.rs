@@ -1,6 +1,6 @@
 //! Messages for API server errors: what failed for which object, why, and how to fix it.
 
-use gateway_agent_support::program::errors::error_text;
+use gateway_errors::error_text;
 use kube::core::Status;
 
 use super::kinds::InfraObjectId;

@@ -4,9 +4,9 @@
 //! its fleet then would cause an outage.
 
 use gateway_agent_support::cluster::requests::names_object;
-use gateway_agent_support::program::errors::error_text;
 use gateway_api::kubernetes::label_selector::LabelSelector;
 use gateway_documents::pointer::string_at;
+use gateway_errors::error_text;
 use kube::Client;
 use kube::api::Api;
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway_agent_support::program::errors::error_text;
 use gateway_agent_support::program::waiting::Backoff;
+use gateway_errors::error_text;
 use gateway_infra::object::{InfraKind, InfraObject};
 use gateway_infra::rate_limit::{LABELS, render};
 use gateway_infra::settings::InfraSettings;

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use gateway_agent_support::program::errors::error_text;
 use gateway_agent_support::program::tasks::spawn;
 use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::kubernetes::secret::Secret;
+use gateway_errors::error_text;
 use gateway_resources::Resources;
 use gateway_resources::references::referenced_by_object;
 use kube::Client;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use gateway_agent_support::cluster::watching;
 use gateway_agent_support::program::clock::Clock;
-use gateway_agent_support::program::errors::error_text;
 use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_errors::error_text;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::core::PartialObjectMeta;
 use kube::runtime::watcher;

@@ -8,6 +8,7 @@ use anyhow::Context as _;
 use bytes::Bytes;
 use gateway_api::config::MODULE_PORT;
 use gateway_api::kubernetes::endpoint_slice::SERVICE_NAME_LABEL;
+use gateway_errors::error_text;
 use gateway_install::API_PORT;
 use gateway_proto::v1::agent_client::AgentClient;
 use gateway_proto::v1::inspect_client::InspectClient;
@@ -27,7 +28,6 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request};
 
 use crate::http_headers::AGENT_USER_AGENT;
-use crate::program::errors::error_text;
 use crate::program::tasks::spawn;
 use crate::tls::generate::SERVICE;
 use crate::tls::server_config::TlsFiles;

@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
+use gateway_errors::error_text;
 use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, TokenReviewStatus};
 use kube::api::{ObjectMeta, PostParams};
 use kube::core::Status;
 use kube::{Api, Client};
-
-use crate::program::errors::error_text;
 
 /// The user name prefix of service accounts.
 pub const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";

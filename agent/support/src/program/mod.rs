@@ -2,7 +2,6 @@
 
 pub mod clock;
 pub mod durations;
-pub mod errors;
 pub mod input_file;
 pub mod private_files;
 pub mod sockets;

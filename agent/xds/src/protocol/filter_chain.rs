@@ -5,7 +5,7 @@ use envoy_types::pb::envoy::config::listener::v3::{Filter, FilterChain, FilterCh
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_connection_manager::RouteSpecifier;
 use envoy_types::pb::google::protobuf::{Any, UInt32Value};
-use gateway_xds::message::encode::contents;
+use gateway_xds::message::decode::contents;
 use prost::{Message as _, Name as _};
 
 /// The field numbers of `Listener`.

@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use gateway_xds::message::decode::may_mention;
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
-use gateway_xds::{HASH_MARK, usual_name};
+use gateway_xds::{HASH_MARK, without_content_hash};
 
 use crate::cache::Snapshot;
 use crate::protocol::hold::{Hold, HoldReason};
-use crate::protocol::references::may_mention;
 use crate::protocol::stream::{RESUME_PAUSE, SentChange, XdsStream};
 
 /// How many unready clusters are searched for one by one, before all references of a resource are collected.
@@ -192,7 +192,7 @@ impl XdsStream {
         let clusters = snapshot.table.of(ResourceType::Cluster);
         let mut found = Vec::new();
         for endpoints in self.never_accepted(ResourceType::Endpoints) {
-            found.extend(clusters.by_usual_name(usual_name(endpoints)));
+            found.extend(clusters.by_usual_name(without_content_hash(endpoints)));
         }
         for secret in self.never_accepted(ResourceType::Secret) {
             found.extend(clusters.iter().filter(|cluster| may_mention(&cluster.body, secret)));
@@ -211,7 +211,11 @@ impl XdsStream {
     /// Whether the proxy acknowledged the endpoints of the cluster `name`, or it has none to wait for.
     fn has_endpoints(&self, snapshot: &Snapshot, name: &str) -> bool {
         let assignments = snapshot.table.of(ResourceType::Endpoints);
-        let Some(Resource { name, .. }) = assignments.by_usual_name(usual_name(name)).next().map(Arc::as_ref) else {
+        let Some(Resource { name, .. }) = assignments
+            .by_usual_name(without_content_hash(name))
+            .next()
+            .map(Arc::as_ref)
+        else {
             return true;
         };
         let Some(endpoints) = self.types.get(&ResourceType::Endpoints) else {

@@ -4,8 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Instant;
 
-use gateway_xds::plain_name;
 use gateway_xds::table::ResourceType;
+use gateway_xds::without_hashes;
 
 /// Why a change is not sent yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,7 +69,11 @@ impl fmt::Display for HoldReason {
             Self::ClusterNotAcknowledged(name) => write!(f, "cluster {name} is not acknowledged yet"),
             Self::ClusterRejected(name) => write!(f, "cluster {name} was rejected"),
             Self::RoutesNotAcknowledged(name) => {
-                write!(f, "route configuration {} is not acknowledged yet", plain_name(name))
+                write!(
+                    f,
+                    "route configuration {} is not acknowledged yet",
+                    without_hashes(name)
+                )
             }
             Self::FilterNotAcknowledged(name) => write!(f, "filter {name} is not acknowledged yet"),
             Self::NotPreloaded => f.write_str("the proxy hasn't loaded its routes and secrets yet"),

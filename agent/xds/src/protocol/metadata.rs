@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
-use gateway_xds::{MetadataScope, plain_name};
+use gateway_xds::{MetadataScope, without_hashes};
 
 use crate::cache::Snapshot;
 use crate::protocol::hold::{Hold, HoldReason};
@@ -92,7 +92,7 @@ impl XdsStream {
         let published = self.published.as_ref()?.table.of(kind);
         published
             .get(name)
-            .or_else(|| published.by_usual_name(plain_name(name)).next())
+            .or_else(|| published.by_usual_name(without_hashes(name)).next())
     }
 
     fn follow_arrival(&mut self, now: Instant) {

@@ -3,6 +3,7 @@
 pub(crate) mod addresses;
 pub mod delta;
 pub(crate) mod filter_chain;
+pub mod framing;
 mod gate;
 pub mod hold;
 pub(crate) mod metadata;
@@ -17,4 +18,3 @@ pub mod sotw;
 pub(crate) mod startup;
 pub mod stream;
 pub mod subscription;
-pub mod wire;

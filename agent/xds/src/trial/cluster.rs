@@ -7,14 +7,15 @@ use std::sync::Arc;
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use envoy_types::pb::envoy::config::cluster::v3::cluster::{ClusterDiscoveryType, DiscoveryType};
-use gateway_xds::message::encode::{encode, put_field, without_fields};
+use gateway_xds::message::decode::may_mention;
+use gateway_xds::message::decode::without_fields;
+use gateway_xds::message::encode::{encode, put_field};
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use gateway_xds::without_dns_wait;
 use prost::Message as _;
 
 use super::request::TrialConfig;
 use super::secrets;
-use crate::protocol::references::may_mention;
 
 /// The field numbers of `Cluster`.
 const NAME: u32 = 1;

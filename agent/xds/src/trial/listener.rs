@@ -7,7 +7,9 @@ use envoy_types::pb::envoy::config::core::v3::socket_address::PortSpecifier;
 use envoy_types::pb::envoy::config::core::v3::{Address, SocketAddress, address};
 use envoy_types::pb::envoy::config::listener::v3::{FilterChain, Listener};
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
-use gateway_xds::message::encode::{contents, encode, put_field, without_fields};
+use gateway_xds::message::decode::may_mention;
+use gateway_xds::message::decode::{contents, without_fields};
+use gateway_xds::message::encode::{encode, put_field};
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use prost::Message as _;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -17,7 +19,6 @@ use super::secrets;
 use crate::protocol::filter_chain::{
     DEFAULT_FILTER_CHAIN, FILTER_CHAINS, encoded_chains, is_udp, manager_filter, manager_with_rds,
 };
-use crate::protocol::references::may_mention;
 
 /// The field numbers of `Listener`.
 const LISTENER_NAME: u32 = 1;

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use gateway_xds::message::encode::put_field;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
-use gateway_xds::{plain_name, with_usual_names};
+use gateway_xds::{with_usual_names, without_hashes};
 
 use self::request::{NAME, TrialConfig, TrialRequest};
 use crate::ledger::Ledger;
@@ -69,7 +69,10 @@ pub struct Trials {
 impl Trials {
     /// Trials of `target`, which is one of the `served` resources.
     pub fn new(ledger: Ledger, target: TrialTarget, served: &XdsResources) -> Self {
-        let names = served.of(target.kind).iter().map(|resource| plain_name(&resource.name));
+        let names = served
+            .of(target.kind)
+            .iter()
+            .map(|resource| without_hashes(&resource.name));
         let [host, port_high, port_low, ..] = RandomState::new().hash_one(()).to_le_bytes();
         // An address for documentation (RFC 5737), which no machine has.
         let address = Ipv4Addr::new(192, 0, 2, host.clamp(1, 254));
@@ -105,8 +108,8 @@ impl Trials {
         let mut names = table
             .of(self.target.kind)
             .iter()
-            .map(|resource| plain_name(&resource.name));
-        names.any(|name| name == plain_name(&self.target.name)) && self.configs(&table.without_slots()).is_empty()
+            .map(|resource| without_hashes(&resource.name));
+        names.any(|name| name == without_hashes(&self.target.name)) && self.configs(&table.without_slots()).is_empty()
     }
 
     /// What must be accepted for the target in `table`. Without some objects it may have another name, so resources
@@ -114,8 +117,8 @@ impl Trials {
     fn configs(&self, table: &XdsResources) -> Vec<TrialConfig> {
         let mut configs = Vec::new();
         for resource in table.of(self.target.kind).iter() {
-            let name = plain_name(&resource.name);
-            if name != plain_name(&self.target.name) && self.served_names.contains(name) {
+            let name = without_hashes(&resource.name);
+            if name != without_hashes(&self.target.name) && self.served_names.contains(name) {
                 continue;
             }
             match self.target.kind {
@@ -173,7 +176,7 @@ impl Trials {
         if let Some(start) = cause.rfind("Proto constraint validation failed") {
             cause = cause.get(start..).unwrap_or_default();
         }
-        with_usual_names(cause.trim_end()).replace(NAME, plain_name(&self.target.name))
+        with_usual_names(cause.trim_end()).replace(NAME, without_hashes(&self.target.name))
     }
 }
 

@@ -11,6 +11,7 @@ use gateway_api::names::{
 use gateway_api::status::live::unapplied_change;
 use gateway_envoy_process::responses::{is_empty_dump, stat_value};
 use gateway_envoy_process::stats::gauge_path;
+use gateway_errors::error_text;
 use gateway_evidence::admin::clusters::ClusterStatuses;
 use gateway_evidence::admin::config_dump::{ALL_ROUTES, ConfigDump, LISTENERS, WARMING_CLUSTERS, admin_facts};
 use gateway_evidence::live::{AdminFacts, DetachedProxy, InfraFacts, MaybeKnown, ProxyFacts};
@@ -34,7 +35,7 @@ use serde_json::Value;
 
 use super::service::read_service;
 use super::translated_cluster::TranslatedCluster;
-use crate::cluster::{Cluster, PLUGIN_USER_AGENT, error_chain};
+use crate::cluster::{Cluster, PLUGIN_USER_AGENT};
 use crate::installation::live::list_typed;
 use crate::tunnel::is_ready;
 
@@ -293,7 +294,7 @@ fn port_forward_error(pod: &ObjectKey, error: &kube::Error) -> String {
     if let kube::Error::UpgradeConnection(UpgradeConnectionError::ProtocolSwitch(StatusCode::FORBIDDEN)) = error {
         format!("you may not use pods/portforward in namespace {}", pod.namespace)
     } else {
-        format!("can't port-forward to pod {pod}: {}", error_chain(error))
+        format!("can't port-forward to pod {pod}: {}", error_text(error))
     }
 }
 
@@ -306,7 +307,7 @@ async fn query_admin(
 ) -> Result<(AdminFacts, Option<DetachedProxy>), String> {
     let (mut sender, connection) = handshake(TokioIo::new(stream))
         .await
-        .map_err(|error| error_chain(&error))?;
+        .map_err(|error| error_text(&error))?;
     // It ends when the sender is dropped.
     tokio::spawn(connection);
     let listeners = get_dump(&mut sender, LISTENERS).await?;
@@ -359,16 +360,13 @@ async fn get_dump(sender: &mut SendRequest<Empty<Bytes>>, path: &str) -> Result<
 }
 
 async fn get(sender: &mut SendRequest<Empty<Bytes>>, path: &str) -> Result<String, String> {
-    sender.ready().await.map_err(|error| error_chain(&error))?;
+    sender.ready().await.map_err(|error| error_text(&error))?;
     let request = Request::get(path)
         .header(HOST, "localhost")
         .header(USER_AGENT, PLUGIN_USER_AGENT)
         .body(Empty::new())
         .map_err(|error| error.to_string())?;
-    let response = sender
-        .send_request(request)
-        .await
-        .map_err(|error| error_chain(&error))?;
+    let response = sender.send_request(request).await.map_err(|error| error_text(&error))?;
     let status = response.status();
     let is_empty = is_empty_dump(status.as_u16(), path);
     if status != StatusCode::OK && !is_empty {

@@ -11,6 +11,7 @@ use gateway_convert::conversion::Conversion;
 use gateway_convert::proof::Proof;
 use gateway_convert::proof::outcome::{KnownDifference, Outcome, ServerName, TestRequest};
 use gateway_convert::proof::requests::Probe;
+use gateway_errors::error_text;
 use gateway_findings::report::API_VERSION;
 use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use gateway_tls_client::{ByteStream, Trust, client};
@@ -23,7 +24,7 @@ use tokio_rustls::rustls::{self, pki_types};
 
 use crate::args::convert::{Convert, GatewayAddress};
 use crate::args::output::DocumentFormat;
-use crate::cluster::{block_on, error_chain};
+use crate::cluster::block_on;
 use crate::render::printer::Printer;
 
 /// How many requests a gateway gets at the same time.
@@ -97,9 +98,9 @@ impl NoResponse {
     /// With TLS 1.3, a client learns only here that the gateway wants a certificate.
     fn of_exchange(error: &hyper::Error) -> Self {
         if error.is_parse() {
-            Self::Failed(error_chain(error))
+            Self::Failed(error_text(error))
         } else {
-            Self::Closed(error_chain(error))
+            Self::Closed(error_text(error))
         }
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_xds::table::ResourcesOfType;
-use gateway_xds::usual_name;
+use gateway_xds::without_content_hash;
 
 use super::load::{ClusterLoad, MIN_WAITING};
 use crate::live::{EndpointCount, EndpointFailure, FailingEndpoint, RegionHealth};
@@ -107,7 +107,7 @@ impl ClusterStatuses {
         let mut seen = BTreeSet::new();
         self.clusters.retain_mut(|cluster| {
             let is_removed = sent.has_no_successor(&cluster.name);
-            cluster.name.truncate(usual_name(&cluster.name).len());
+            cluster.name.truncate(without_content_hash(&cluster.name).len());
             !is_removed && seen.insert(cluster.name.clone())
         });
         self

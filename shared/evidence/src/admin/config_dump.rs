@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_xds::table::ResourcesOfType;
-use gateway_xds::usual_name;
+use gateway_xds::without_content_hash;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -86,7 +86,7 @@ impl ConfigDump {
             .filter_map(|config| config.cluster.name.as_mut())
         {
             if sent.get(name).is_some() {
-                name.truncate(usual_name(name).len());
+                name.truncate(without_content_hash(name).len());
             }
         }
         self
@@ -142,7 +142,7 @@ pub fn admin_facts(listeners: ConfigDump, warming: ConfigDump, statuses: &Cluste
     admin.warming_clusters = warming
         .configs
         .into_iter()
-        .filter_map(|config| Some(usual_name(&config.cluster.name?).to_owned()))
+        .filter_map(|config| Some(without_content_hash(&config.cluster.name?).to_owned()))
         .collect();
     admin.endpoints = statuses.endpoint_counts();
     admin.healthy_addresses = statuses.healthy_addresses();

@@ -19,7 +19,7 @@ use gateway_translate::routes::rules::rule_of;
 use gateway_translate::status::places::PolicyAncestors;
 use gateway_translate::status::policies::deciding_fleets;
 use gateway_xds::table::{ResourceType, XdsResources};
-use gateway_xds::{EMPTY_CLUSTER, LOG_CLUSTER, plain_name, rate_limit_service};
+use gateway_xds::{EMPTY_CLUSTER, LOG_CLUSTER, rate_limit_service, without_hashes};
 
 use super::ExplainContext;
 use super::index::XdsIndex;
@@ -380,7 +380,7 @@ impl GeneratedResources {
     fn keep_ports_of(&mut self, listeners: &BTreeSet<Arc<str>>) {
         // A port's resources are named after one of its listeners.
         let is_on_port = |name: &String| {
-            let name = plain_name(name);
+            let name = without_hashes(name);
             listeners.contains(name) || name.strip_suffix("-quic").is_some_and(|name| listeners.contains(name))
         };
         for names in [&mut self.listeners, &mut self.route_configurations] {
@@ -417,7 +417,7 @@ impl GeneratedResources {
             ResourceType::Route => self
                 .route_configurations
                 .iter()
-                .any(|own| plain_name(own) == plain_name(name)),
+                .any(|own| without_hashes(own) == without_hashes(name)),
             ResourceType::Cluster | ResourceType::Endpoints => self.clusters.contains(name),
             ResourceType::Secret | ResourceType::Runtime => false,
         }
@@ -503,7 +503,7 @@ pub(crate) fn for_report(provenance: &Provenance) -> Vec<GeneratedNames> {
             listeners: listeners.iter().cloned().collect(),
             route_configurations: route_configurations
                 .iter()
-                .map(|name| plain_name(name).to_owned())
+                .map(|name| without_hashes(name).to_owned())
                 .collect(),
             virtual_hosts: virtual_hosts.iter().cloned().collect(),
             clusters: clusters.iter().cloned().collect(),

@@ -2,14 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use gateway_envoy_process::nack::mentions_name;
 use gateway_evidence::live::{Delivery, MaybeKnown, PendingUpdate, ProxyFacts, ProxyRejection};
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
 use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::{self, age};
-use gateway_xds::plain_name;
+use gateway_xds::message::decode::may_mention;
 use gateway_xds::table::{ResourceType, XdsResources};
+use gateway_xds::without_hashes;
 
 use super::nack::{self, Culprit};
 use super::{processes, rollout};
@@ -253,7 +255,7 @@ fn why_pending(delivery: &Delivery, generated: &GeneratedResources) -> Option<St
     Some(format!(
         "the {} {} is pending: {because}",
         kind.label(),
-        plain_name(name)
+        without_hashes(name)
     ))
 }
 
@@ -338,17 +340,12 @@ fn uses_secret(table: &XdsResources, generated: &GeneratedResources, subject: &R
     for (kind, resource_name) in generated.resources() {
         if kind != ResourceType::Route
             && let Some(resource) = table.of(kind).get(resource_name)
-            && contains_text(&resource.body, name)
+            && may_mention(&resource.body, name)
         {
             return true;
         }
     }
     false
-}
-
-/// Whether `text` occurs in an `encoded` resource.
-fn contains_text(encoded: &[u8], text: &str) -> bool {
-    encoded.windows(text.len().max(1)).any(|part| part == text.as_bytes())
 }
 
 /// A problem for each NACK that affects `generated`. It is an error if the object caused it, so that its last edit
@@ -417,8 +414,10 @@ fn relevant_errors(
 
 /// Extracts the part about `name` from an Envoy error that may list several listeners.
 fn error_for_resource(name: &str, error: &str) -> String {
-    let heading = format!("{name}: ");
-    let mut lines = error.lines().skip_while(|line| !line.contains(&heading));
+    let heading = format!("{name}:");
+    let mut lines = error
+        .lines()
+        .skip_while(|line| !line.split(' ').any(|word| word == heading));
     let Some(first) = lines.next() else {
         return without_debug_markers(error);
     };
@@ -449,7 +448,7 @@ fn resources_in_error(context: &ExplainContext<'_>, ir_key: &str, kind: Resource
     table
         .of(kind)
         .iter()
-        .filter(|resource| error.contains(&*resource.name))
+        .filter(|resource| mentions_name(error, &resource.name))
         .map(|resource| resource.name.to_string())
         .collect()
 }

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use gateway_envoy_process::nack::mentions_name;
 pub use gateway_envoy_process::nack::taken_address;
 use gateway_evidence::live::KindAndKey;
 use gateway_findings::report::ReportedObject;
@@ -180,7 +181,7 @@ fn culprit_patch(context: &ExplainContext<'_>, candidates: &BTreeSet<KindAndKey>
 /// Whether `error` names the resource that a JSON patch changes.
 fn is_target_in_error(patch: &Value, error: &str) -> bool {
     let target = patch.get("name").and_then(Value::as_str);
-    target.is_some_and(|name| contains_word(error, name))
+    target.is_some_and(|name| mentions_name(error, name))
 }
 
 /// Finds the culprit by a word that it shares with Envoy's `error`, using the word that the fewest of the fleet's

@@ -6,7 +6,7 @@ use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::{count, list};
 use gateway_xds::table::{ResourceType, XdsResources};
-use gateway_xds::{FAILED_CLOSED, FAILED_OPEN, XdsProblem, plain_name};
+use gateway_xds::{FAILED_CLOSED, FAILED_OPEN, XdsProblem, without_hashes};
 
 use super::delivery::why_unpublished;
 use crate::facts::ExplainContext;
@@ -54,7 +54,7 @@ fn missing_resources(
     let missing: Vec<String> = generated
         .resources()
         .filter(|(kind, name)| table.of(*kind).get(name).is_none())
-        .map(|(kind, name)| format!("{} {}", kind.label(), plain_name(name)))
+        .map(|(kind, name)| format!("{} {}", kind.label(), without_hashes(name)))
         .collect();
     if missing.is_empty() {
         return None;
@@ -81,7 +81,7 @@ fn describe_resources(generated: &GeneratedResources) -> String {
     let names: Vec<String> = generated
         .resources()
         .filter(|(kind, _)| *kind != ResourceType::Listener)
-        .map(|(kind, name)| format!("{} {}", kind.label(), plain_name(name)))
+        .map(|(kind, name)| format!("{} {}", kind.label(), without_hashes(name)))
         .collect();
     if names.len() <= MAX_NAMES {
         return names.join(", ");
@@ -157,7 +157,7 @@ fn unbuilt_parts(
 fn concerns(unbuilt: &XdsProblem, generated: &GeneratedResources, subject: &ReportedObject) -> bool {
     // A listener that can't be built has the name of its route configuration, which starts with its Gateway's.
     let mut names = generated.route_configurations.iter().chain(&generated.listeners);
-    if names.any(|name| *plain_name(name) == *unbuilt.object) {
+    if names.any(|name| *without_hashes(name) == *unbuilt.object) {
         return true;
     }
     // The failure of an extension server is on that server. `XdsProblem` has the resource only in its message.

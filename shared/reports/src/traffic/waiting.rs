@@ -16,7 +16,7 @@ use gateway_findings::problem::Problem;
 use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::list;
 use gateway_xds::table::{ResourceType, XdsResources};
-use gateway_xds::{dns_names, plain_name};
+use gateway_xds::{dns_names, without_hashes};
 use prost::Message as _;
 
 use crate::facts::ExplainContext;
@@ -324,7 +324,7 @@ fn listener_wait(
     };
 
     // The agent sends routes after the clusters that they use are warm.
-    let routes = format!("route configuration {}", plain_name(&missing));
+    let routes = format!("route configuration {}", without_hashes(&missing));
     Some(match clusters_wait(context, table, admin.warming_clusters.iter()) {
         Some(WaitReason { what, fix }) => WaitReason {
             what: format!("{routes}, which waits for {what}"),

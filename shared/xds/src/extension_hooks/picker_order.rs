@@ -5,8 +5,8 @@
 
 use bytes::Bytes;
 
+use crate::message::decode::contents;
 use crate::message::edit::map_field;
-use crate::message::encode::contents;
 
 const PICKER_PREFIX: &[u8] = b"envoy.filters.http.ext_proc/endpointpicker/";
 

@@ -10,7 +10,7 @@ use prost::Message;
 use serde_json::Value;
 
 use super::picker_order::with_sorted_pickers;
-use crate::message::encode::fields;
+use crate::message::decode::fields;
 use crate::message::json::{normalized, packed_json};
 use crate::message::pb::wkt::Any;
 use crate::message::rules;

@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::kinds::unpack;
 use super::plan::{ManagerFilters, ManagerLayout, layout, reads_processor_state};
-use crate::filter_hash::plain_name;
+use crate::filter_hash::without_hashes;
 use crate::listener::{client_settings, inspect_tls};
 use crate::message::edit::encode_edited;
 use crate::message::pb::core::address::Address;
@@ -139,7 +139,7 @@ impl SlotCache {
 }
 
 fn route_config_name(listed_name: &str, hash: NameHash) -> String {
-    format!("{}{hash}", plain_name(listed_name))
+    format!("{}{hash}", without_hashes(listed_name))
 }
 
 /// The name of the route configuration of `chain`, and its connection manager with the settings that any route may need.
@@ -153,7 +153,7 @@ fn standing_manager(chain: &FilterChain, inputs: &SlotInputs) -> Option<(String,
     };
     let name = rds.route_config_name.clone();
     if manager.local_reply_config.is_none() {
-        manager.local_reply_config = inputs.local_replies.get(plain_name(&name)).cloned();
+        manager.local_reply_config = inputs.local_replies.get(without_hashes(&name)).cloned();
     }
     Some((name, manager))
 }
@@ -172,7 +172,7 @@ fn read_managers(encoded: &[u8], inputs: &SlotInputs) -> Vec<(String, ManagerFil
         let mut filters = std::mem::take(&mut manager.http_filters);
         filters.retain(|filter| !in_clusters.contains(&filter.name));
         let settings = [
-            plain_name(&name).into(),
+            without_hashes(&name).into(),
             client_settings::of_listener(&listener),
             client_settings::of_chain(chain),
             client_settings::of_manager(&manager),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use memchr::memmem;
 
 use super::plan::{slot_names, slot_prefix};
-use crate::table::hashed_name::{HASH_MARK, NameHash, usual_name};
+use crate::table::hashed_name::{HASH_MARK, NameHash, without_content_hash};
 use crate::table::{FleetSlots, Resource, ResourceType, XdsResources};
 
 /// The lowest bit of a hash that a name shows.
@@ -21,7 +21,7 @@ const MAX_RENEWALS: u64 = 1 << 24;
 pub type Renewals = BTreeMap<Arc<str>, Arc<str>>;
 
 fn hash_of(name: &str) -> Option<NameHash> {
-    let digits = name.strip_prefix(usual_name(name))?.strip_prefix(HASH_MARK)?;
+    let digits = name.strip_prefix(without_content_hash(name))?.strip_prefix(HASH_MARK)?;
     // Another control plane may have chosen the name.
     let shown = u64::from_str_radix(digits, 16).ok()?;
     Some(NameHash(shown.wrapping_mul(STEP)))
@@ -30,7 +30,7 @@ fn hash_of(name: &str) -> Option<NameHash> {
 /// The name of the route configuration `name` after its next renewal. `None` if the name has no hash.
 pub fn renewed_name(name: &str) -> Option<Arc<str>> {
     let hash = NameHash(hash_of(name)?.0.wrapping_add(STEP));
-    Some(format!("{}{hash}", usual_name(name)).into())
+    Some(format!("{}{hash}", without_content_hash(name)).into())
 }
 
 /// The latest renewal among `names` of each route configuration in `table`.
@@ -38,7 +38,7 @@ pub fn latest_renewals(table: &XdsResources, names: &BTreeSet<Arc<str>>) -> Rene
     let mut counts = BTreeMap::new();
     let mut renewals = Renewals::new();
     for name in names {
-        for routes in table.of(ResourceType::Route).by_usual_name(usual_name(name)) {
+        for routes in table.of(ResourceType::Route).by_usual_name(without_content_hash(name)) {
             if table.slot_plan(&routes.name).is_some()
                 && let Some(first) = hash_of(&routes.name)
                 && let Some(hash) = hash_of(name)

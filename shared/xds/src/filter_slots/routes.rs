@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::http_filters::kind::enabling_config;
-use crate::message::encode::{contents, encode, fields, put_field, put_message};
+use crate::message::decode::{contents, fields};
+use crate::message::encode::{encode, put_field, put_message};
 use crate::table::route_configuration::route_name;
 use crate::table::slot_plan::{FilterReach, PartKey, SlotPlan};
 use crate::table::virtual_hosts::{ROUTES, VIRTUAL_HOSTS};

@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use prost::{Message, Name};
 
-use super::encode::{encode, fields, put_field, put_message};
+use super::decode::fields;
+use super::encode::{encode, put_field, put_message};
 
 /// Encodes `edited`, which was decoded from `original`, with the fields that decoding dropped.
 ///

@@ -5,13 +5,12 @@
 //! length: [`encode`] sorts them in place, at any depth, led by a table made from Envoy's descriptors.
 //! Everything this layer sends goes through [`encode`] or [`pack`]; nothing else may call prost's `encode`.
 
-use std::ops::Range;
-
 use envoy_types::pb::google::protobuf::Any;
 use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, key_len};
 use prost::{Message, Name};
 use prost_reflect::{DynamicMessage, ReflectMessage as _};
 
+use super::decode::{fields, next_field};
 use super::descriptors::Field;
 use super::descriptors::map_shapes::SHAPES;
 
@@ -159,95 +158,6 @@ pub(super) fn sort_entries(entries: &mut [u8]) {
     if sorted.len() == entries.len() {
         entries.copy_from_slice(&sorted);
     }
-}
-
-/// One field of an encoded message.
-#[derive(Debug)]
-pub(crate) struct EncodedField {
-    pub(crate) number: u32,
-    /// Tag, length and content.
-    pub(crate) whole: Range<usize>,
-    /// The content of a length-delimited field.
-    pub(crate) content: Option<Range<usize>>,
-}
-
-impl EncodedField {
-    /// The content of a length-delimited field of `message`.
-    pub(crate) fn content_in<'m>(&self, message: &'m [u8]) -> Option<&'m [u8]> {
-        message.get(self.content.clone()?)
-    }
-}
-
-/// The contents of the fields of `message` with this `number`.
-pub fn contents(message: &[u8], number: u32) -> impl Iterator<Item = &[u8]> {
-    let numbered = fields(message).filter(move |field| field.number == number);
-    numbered.filter_map(|field| field.content_in(message))
-}
-
-/// A copy of `message` without the fields that have one of these `numbers`.
-pub fn without_fields(message: &[u8], numbers: &[u32]) -> Vec<u8> {
-    let mut copy = Vec::new();
-    for field in fields(message).filter(|field| !numbers.contains(&field.number)) {
-        copy.extend_from_slice(message.get(field.whole).unwrap_or_default());
-    }
-    copy
-}
-
-/// The fields of an encoded message, one after the other.
-pub(crate) fn fields(message: &[u8]) -> impl Iterator<Item = EncodedField> {
-    let mut position = 0;
-    std::iter::from_fn(move || {
-        let field = next_field(message, position)?;
-        position = field.whole.end;
-        Some(field)
-    })
-}
-
-/// The field that begins at `start`; `None` at the end of `bytes`, or if it doesn't parse.
-fn next_field(bytes: &[u8], start: usize) -> Option<EncodedField> {
-    // Protobuf's wire types, which are the low three bits of a key.
-    const VARINT: u64 = 0;
-    const FIXED_64: u64 = 1;
-    const LENGTH_DELIMITED: u64 = 2;
-    const FIXED_32: u64 = 5;
-
-    let (key, after_key) = varint(bytes, start)?;
-    let number = u32::try_from(key >> 3).ok()?;
-    let (end, content) = match key & 0b111 {
-        VARINT => {
-            let (_, end) = varint(bytes, after_key)?;
-            (end, None)
-        }
-        FIXED_64 => (after_key.checked_add(8)?, None),
-        FIXED_32 => (after_key.checked_add(4)?, None),
-        LENGTH_DELIMITED => {
-            let (len, content_start) = varint(bytes, after_key)?;
-            let end = content_start.checked_add(usize::try_from(len).ok()?)?;
-            (end, Some(content_start..end))
-        }
-        _ => return None,
-    };
-
-    if end > bytes.len() {
-        return None;
-    }
-    Some(EncodedField {
-        number,
-        whole: start..end,
-        content,
-    })
-}
-
-/// The varint at `start` and where it ends.
-fn varint(bytes: &[u8], start: usize) -> Option<(u64, usize)> {
-    let mut value = 0u64;
-    for (index, byte) in bytes.get(start..)?.iter().take(10).enumerate() {
-        value |= u64::from(byte & 0x7f) << (7 * index);
-        if byte & 0x80 == 0 {
-            return Some((value, start + index + 1));
-        }
-    }
-    None
 }
 
 #[cfg(test)]

@@ -5,7 +5,8 @@
 
 use gateway_ir::metadata::{PolicyMetadata, ResourceMetadata};
 
-use super::encode::{fields, insert_field, put_field, put_message, sort_entries};
+use super::decode::fields;
+use super::encode::{insert_field, put_field, put_message, sort_entries};
 
 /// The metadata namespace. Users' access logs and extensions depend on it and on its keys.
 pub(crate) const NAMESPACE: &str = "envoy-gateway";

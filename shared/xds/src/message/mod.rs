@@ -2,6 +2,7 @@
 
 pub(super) mod address;
 pub(super) mod cel;
+pub mod decode;
 pub(super) mod descriptors;
 pub(super) mod edit;
 pub mod encode;

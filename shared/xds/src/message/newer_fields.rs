@@ -4,7 +4,8 @@
 
 use prost::encoding::{WireType, encode_key, encode_varint};
 
-use super::encode::{fields, pack, put_field, put_message};
+use super::decode::fields;
+use super::encode::{pack, put_field, put_message};
 use super::pb::extensions::filters::http::lua::v3::LuaPerRoute;
 use super::pb::extensions::filters::http::oauth2::v3::OAuth2PerRoute;
 use super::pb::wkt::Any;

@@ -8,10 +8,10 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::{LazyLock, OnceLock};
 
-use prost::encoding::{WireType, decode_key, decode_varint};
 use regex::Regex;
 use rustc_hash::FxHashMap;
 
+use super::decode::{WireValue, values};
 use super::descriptors;
 
 static TEXT: LazyLock<String> = LazyLock::new(descriptors::rules);
@@ -91,13 +91,6 @@ enum Rule {
     AtMost(f64),
     In(Vec<&'static str>),
     NotIn(Vec<&'static str>),
-}
-
-/// A value in wire format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum WireValue<'w> {
-    Number(u64),
-    Bytes(&'w [u8]),
 }
 
 /// The first rule violation in an encoded message of this type: the field path and what is wrong with it.
@@ -351,41 +344,11 @@ fn number_violation(rules: &[Rule], value: f64) -> Option<String> {
     None
 }
 
-/// The fields of an encoded message, each with its number. Stops at malformed input.
-fn values(mut rest: &[u8]) -> impl Iterator<Item = (u32, WireValue<'_>)> {
-    std::iter::from_fn(move || read_field(&mut rest))
-}
-
 /// The values of the field with this `number` in an encoded message.
 fn field_values(encoded: &[u8], number: u32) -> impl Iterator<Item = WireValue<'_>> {
     values(encoded)
         .filter(move |(found, _)| *found == number)
         .map(|(_, value)| value)
-}
-
-/// Reads the first field of `rest`, and advances `rest` past it.
-fn read_field<'w>(rest: &mut &'w [u8]) -> Option<(u32, WireValue<'w>)> {
-    if rest.is_empty() {
-        return None;
-    }
-    let (number, wire_type) = decode_key(rest).ok()?;
-    let value = match wire_type {
-        WireType::Varint => WireValue::Number(decode_varint(rest).ok()?),
-        WireType::SixtyFourBit => {
-            let bytes = rest.split_off(..8)?.try_into().ok()?;
-            WireValue::Number(u64::from_le_bytes(bytes))
-        }
-        WireType::ThirtyTwoBit => {
-            let bytes = rest.split_off(..4)?.try_into().ok()?;
-            WireValue::Number(u32::from_le_bytes(bytes).into())
-        }
-        WireType::LengthDelimited => {
-            let length = usize::try_from(decode_varint(rest).ok()?).ok()?;
-            WireValue::Bytes(rest.split_off(..length)?)
-        }
-        WireType::StartGroup | WireType::EndGroup => return None,
-    };
-    Some((number, value))
 }
 
 impl RuleTable {

@@ -19,8 +19,8 @@ impl fmt::Display for NameHash {
     }
 }
 
-/// The name in the table of the resource that proxies know as `name`.
-pub fn usual_name(name: &str) -> &str {
+/// The *usual name* of the resource that proxies know as `name`: its name in the table, which keeps a filter hash.
+pub fn without_content_hash(name: &str) -> &str {
     let usual_len = name.len().saturating_sub(HASH_MARK.len() + DIGITS);
     match name.split_at_checked(usual_len) {
         Some((usual, end)) if end.strip_prefix(HASH_MARK).and_then(after_hash).is_some() => usual,
@@ -56,10 +56,10 @@ mod tests {
     #[test]
     fn hashed_name_loses_its_hash_and_other_names_stay() {
         let hashed = format!("a/b~1{}", NameHash(7));
-        assert_eq!(usual_name(&hashed), "a/b~1");
+        assert_eq!(without_content_hash(&hashed), "a/b~1");
         assert_eq!(with_usual_names(&format!("{hashed}: ~~x {hashed}")), "a/b~1: ~~x a/b~1");
         for other in ["", "a~~b", "host_80~0123abcd", "a~~0123456789ag", "äääääääää."] {
-            assert_eq!(usual_name(other), other);
+            assert_eq!(without_content_hash(other), other);
             assert_eq!(with_usual_names(other), other);
         }
     }

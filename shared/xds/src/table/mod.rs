@@ -22,7 +22,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hashed_name::{HASH_MARK, usual_name};
+use hashed_name::{HASH_MARK, without_content_hash};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use metadata_scope::MetadataScope;
@@ -176,7 +176,7 @@ impl ResourcesOfType {
 
     /// Whether `name` has a hash, and no resource has its usual name.
     pub fn has_no_successor(&self, name: &str) -> bool {
-        let usual = usual_name(name);
+        let usual = without_content_hash(name);
         usual != name && self.get(name).is_none() && self.by_usual_name(usual).next().is_none()
     }
 
@@ -238,7 +238,7 @@ impl PartialEq for ResourcesOfType {
 fn fingerprint(resource: &Resource) -> u128 {
     let mut bytes = Vec::with_capacity(resource.name.len() + 8);
     bytes.extend_from_slice(&resource.version.to_le_bytes());
-    bytes.extend_from_slice(usual_name(&resource.name).as_bytes());
+    bytes.extend_from_slice(without_content_hash(&resource.name).as_bytes());
     xxh3_128(&bytes)
 }
 

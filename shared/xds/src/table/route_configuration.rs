@@ -2,7 +2,8 @@
 //! that needs a few out of thousands doesn't decode the rest.
 
 use super::virtual_hosts::{ROUTES, VIRTUAL_HOSTS};
-use crate::message::encode::{contents, encode, fields, put_field};
+use crate::message::decode::{contents, fields};
+use crate::message::encode::{encode, put_field};
 use crate::message::pb::route::RouteConfiguration;
 use crate::message::values::uint32;
 

@@ -6,7 +6,8 @@
 
 use super::shapes::{LOAD_BALANCING_POLICY, content_at, text};
 use crate::cluster::load_balancing::packed_policy;
-use crate::message::encode::{contents, encode, pack, put_field};
+use crate::message::decode::contents;
+use crate::message::encode::{encode, pack, put_field};
 use crate::message::pb::core::Metadata;
 use crate::message::pb::lb::subset::v3::Subset;
 use crate::message::pb::lb::subset::v3::subset::lb_subset_selector::LbSubsetSelectorFallbackPolicy;

@@ -1,6 +1,6 @@
 //! Finds the virtual hosts or routes that an earlier version of their message also has.
 
-use crate::message::encode::fields;
+use crate::message::decode::fields;
 
 /// How many neighbors can be changed or removed at once, before the items after them aren't recognized.
 const LOOKAHEAD: usize = 32;

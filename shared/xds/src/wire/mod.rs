@@ -32,7 +32,7 @@ use rewrite::{EarlierMessage, RenamedResources, WireRewriter};
 use survey::UseChanges;
 use uses::{ALL_DESTINATIONS, ResourceUse, ResourceUses};
 
-use crate::filter_hash::plain_name;
+use crate::filter_hash::without_hashes;
 use crate::filter_slots::credential_injector::inject_in_clusters;
 use crate::filter_slots::listeners::SlotCache;
 use crate::table::hashed_name::NameHash;
@@ -295,7 +295,7 @@ impl WireCache {
         let mut bodies = BTreeMap::new();
         let mut sent = ResourcesOfType::default();
         for config in configs.iter() {
-            let name = plain_name(&config.name);
+            let name = without_hashes(&config.name);
             let shared = bodies.entry(name.to_owned()).or_insert_with(|| {
                 self.route_config(
                     config,
@@ -356,7 +356,7 @@ fn changed_names<'t>(
 /// The route configurations by plain name: those that differ only in their hashes share a body.
 fn distinct_route_configs(table: &XdsResources) -> BTreeMap<&str, &Arc<Resource>> {
     let configs = table.of(ResourceType::Route).iter();
-    configs.map(|config| (plain_name(&config.name), config)).collect()
+    configs.map(|config| (without_hashes(&config.name), config)).collect()
 }
 
 fn body(resource: Option<&Arc<Resource>>) -> &[u8] {

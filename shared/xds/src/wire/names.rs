@@ -28,7 +28,7 @@ use super::survey::secrets_of;
 use super::uses::{ALL_DESTINATIONS, NameUse, ResourceUses};
 use crate::cluster::LOAD_ASSIGNMENT;
 use crate::cluster::endpoints::ENDPOINTS;
-use crate::message::encode::contents;
+use crate::message::decode::contents;
 use crate::message::metadata::{NAMESPACE, other_namespaces};
 use crate::table::Resource;
 use crate::table::hashed_name::NameHash;

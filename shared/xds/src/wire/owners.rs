@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use regex::bytes::Regex;
 
 use super::shapes::text;
-use crate::message::encode::fields;
+use crate::message::decode::fields;
 
 /// Messages nest about a dozen levels deep. Deeper ones are text that happens to parse.
 const MAX_DEPTH: u32 = 48;

@@ -7,7 +7,7 @@ use FieldContent::{
     Label, Message, Metadata, Oidc, Proxy, ReadsCluster, RouteConfig, Secret,
 };
 
-use crate::message::encode::{contents, fields};
+use crate::message::decode::{contents, fields};
 
 /// The fields of a message that matter: the number, the name in Envoy's API, and the content.
 pub(super) type Shape = &'static [(u32, &'static str, FieldContent)];

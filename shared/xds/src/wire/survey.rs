@@ -11,7 +11,7 @@ use super::shapes::{
     self, ClusterRole, FieldContent, NAME, Shape, VALUE, content_at, packed_part, shaped_fields, text,
 };
 use super::uses::{ALL_DESTINATIONS, NameUse, ResourceUse};
-use crate::message::encode::{contents, fields};
+use crate::message::decode::{contents, fields};
 use crate::message::metadata::other_namespaces;
 use crate::table::ResourceType;
 use crate::table::route_configuration::route_name;

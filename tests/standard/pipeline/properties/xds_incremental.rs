@@ -26,7 +26,9 @@ use gateway_ir::xds::Xds;
 use gateway_pipeline_tests::wire;
 use gateway_xds::message::encode;
 use gateway_xds::table::ResourceType;
-use gateway_xds::{self as xds, TranslatedXds, ValidationCache, WireCache, XdsBuildCache, XdsBuildOptions, plain_name};
+use gateway_xds::{
+    self as xds, TranslatedXds, ValidationCache, WireCache, XdsBuildCache, XdsBuildOptions, without_hashes,
+};
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::test_runner::{Config, TestRunner};
 use prost::Message as _;
@@ -504,7 +506,7 @@ fn spliced_route_configuration_equals_prost_encoding() {
             .table
             .of(ResourceType::Route)
             .iter()
-            .find(|resource| plain_name(&resource.name) == "listener-0");
+            .find(|resource| without_hashes(&resource.name) == "listener-0");
         let route = route.expect("both listeners share it");
         let decoded = envoy_types::pb::envoy::config::route::v3::RouteConfiguration::decode(route.body.as_ref())
             .expect("it decodes");

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use gateway_agent_support::program::errors::error_text;
 use gateway_agent_support::program::private_files::replace;
 use gateway_agent_support::program::waiting::{Backoff, changed};
 use gateway_api::names::DISCOVERY_CONFIG_MAP;
+use gateway_errors::error_text;
 use gateway_resources::externals::{FetchRequests, OidcEndpoints};
 use gateway_resources::fetch_requests::Issuer;
 use k8s_openapi::api::core::v1::ConfigMap;

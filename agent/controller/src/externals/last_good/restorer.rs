@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{bail, ensure};
 use gateway_agent_provider::LoadedObjects;
 use gateway_agent_support::cluster::replicas::{Replica, ReplicaClient};
-use gateway_agent_support::program::errors::error_text;
+use gateway_errors::error_text;
 use gateway_resources::externals::OidcEndpoints;
 use gateway_resources::fetch_requests::{Issuer, ModuleSource};
 use hyper::StatusCode;

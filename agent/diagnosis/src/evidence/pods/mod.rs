@@ -13,6 +13,7 @@ use futures::AsyncReadExt as _;
 use gateway_api::names::fleet_object;
 use gateway_api::status::live::{LiveAddress, LiveFleet, LiveFleets, LiveService, LiveWorkload};
 use gateway_api::status::rollout::{FailureReason, RolloutFailure, StuckRollout};
+use gateway_errors::error_text;
 use gateway_evidence::admin::clusters::ClusterStatuses;
 use gateway_evidence::admin::config_dump::{self, ConfigDump, LISTENERS};
 use gateway_evidence::live::{AdminFacts, InfraFacts, MaybeKnown, ProxyFacts};
@@ -34,7 +35,6 @@ use super::envoy::{self, AdminQuery, MAX_CONCURRENT_QUERIES};
 use super::name_filter::MAX_NAMES_PER_QUERY;
 use gateway_agent_infra::admin_client::{AdminConnection, PortForward};
 use gateway_agent_support::program::clock::Clock;
-use gateway_agent_support::program::errors::error_text;
 
 /// The port of Envoy's admin interface in its pod, as the bootstrap says.
 pub(super) const ADMIN_PORT: u16 = 19000;

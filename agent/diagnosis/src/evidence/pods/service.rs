@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use futures::future::join_all;
-use gateway_agent_support::program::errors::error_text;
 use gateway_api::names::{
     FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, label_value,
 };
+use gateway_errors::error_text;
 use gateway_evidence::live::MaybeKnown;
 use gateway_evidence::service::{ServiceObjects, ServiceState, ready_pods, service_of, slice_selector};
 use k8s_openapi::api::core::v1::{Event, Pod, Service};

@@ -37,9 +37,8 @@ impl EvidenceSources {
         }
     }
 
-    /// The Envoy containers of those `fleets` whose proxies `concern` asks for. It records the last exit of each in
-    /// the history.
-    pub(super) fn containers(&self, fleets: &ListedFleets, concern: &EvidenceScope) -> FleetContainers {
+    /// The Envoy containers of those `fleets` whose proxies `concern` asks for.
+    pub(super) fn containers(fleets: &ListedFleets, concern: &EvidenceScope) -> FleetContainers {
         let mut listed = FleetContainers::new();
         for (key, fleet) in fleets {
             if concern.get(key) != Some(&ClusterSelection::Unasked) {
@@ -47,14 +46,18 @@ impl EvidenceSources {
                 listed.insert(Arc::clone(key), pods.map(containers::containers_of));
             }
         }
-        for (key, containers) in &listed {
+        listed
+    }
+
+    /// Records the last exit of each of the `listed` containers in the history.
+    pub(super) fn record_last_exits(&self, listed: &FleetContainers) {
+        for (key, containers) in listed {
             for container in containers.iter().flatten() {
                 if let Some(exit) = &container.last_exit {
                     self.record_restart(key, &container.pod, exit);
                 }
             }
         }
-        listed
     }
 
     /// Adds the proxies that hang or keep restarting to the infrastructure of `fleets`.

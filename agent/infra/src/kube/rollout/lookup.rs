@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use gateway_agent_support::program::errors::error_text;
 use gateway_api::status::rollout::RolloutFailure;
 use gateway_documents::reading::ReadError;
+use gateway_errors::error_text;
 use gateway_infra::rollout::{Observation, decode_event, decode_pod};
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::api::{ApiResource, DynamicObject, ListParams};

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use gateway_agent_support::program::errors::error_text;
 use gateway_agent_support::program::tasks::spawn;
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_errors::error_text;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::ListParams;
 use kube::core::PartialObjectMeta;

@@ -4,7 +4,7 @@ pub(super) mod secrets;
 
 use std::sync::Arc;
 
-use gateway_envoy_process::nack::taken_address;
+use gateway_envoy_process::nack::{has_entry_for, mentions_name, taken_address};
 
 /// What can be read from the text of a rejection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,7 +35,7 @@ pub fn read(text: &str, names: &[Arc<str>]) -> ParsedNack {
     }
     if let Some(list) = per_resource_errors(text) {
         // Each entry is `NAME: message`, separated by ", " or a line break; a message may contain either.
-        let rejected_names: Vec<_> = names.iter().filter(|name| is_entry(list, name)).cloned().collect();
+        let rejected_names: Vec<_> = names.iter().filter(|name| has_entry_for(list, name)).cloned().collect();
         if !rejected_names.is_empty() {
             // A truncated list may omit further rejected resources.
             return ParsedNack {
@@ -45,7 +45,7 @@ pub fn read(text: &str, names: &[Arc<str>]) -> ParsedNack {
         }
     }
     ParsedNack {
-        rejected_names: names.iter().filter(|name| is_word(text, name)).cloned().collect(),
+        rejected_names: names.iter().filter(|name| mentions_name(text, name)).cloned().collect(),
         rest_applied: false,
     }
 }
@@ -64,40 +64,7 @@ pub fn is_port_in_use(text: &str, name: &str) -> bool {
     let is_about_one_listener = per_resource_errors(text).is_none();
     text.lines()
         .filter(|line| taken_address(line).is_some())
-        .any(|line| is_about_one_listener || is_word(line, name))
-}
-
-/// Whether `name` heads one of the entries of `list`.
-fn is_entry(list: &str, name: &str) -> bool {
-    list.match_indices(name).any(|(at, _)| {
-        let (before, after) = around(list, at, name.len());
-        (before.is_empty() || before.ends_with(", ") || before.ends_with('\n')) && after.starts_with(": ")
-    })
-}
-
-/// Whether `name` occurs in `text` other than as part of a longer name.
-fn is_word(text: &str, name: &str) -> bool {
-    if name.is_empty() {
-        return false;
-    }
-    text.match_indices(name).any(|(at, _)| {
-        let (before, after) = around(text, at, name.len());
-        // A dot continues the name only if more of a name follows. Otherwise it ends a sentence.
-        let after = after.strip_prefix('.').unwrap_or(after);
-        !before.ends_with(is_name_character) && !after.starts_with(is_name_character)
-    })
-}
-
-fn is_name_character(character: char) -> bool {
-    character.is_alphanumeric() || matches!(character, '/' | '-' | '_' | '.')
-}
-
-/// The text before and after the `length` bytes at `at`.
-fn around(text: &str, at: usize, length: usize) -> (&str, &str) {
-    (
-        text.get(..at).unwrap_or_default(),
-        text.get(at.saturating_add(length)..).unwrap_or_default(),
-    )
+        .any(|line| is_about_one_listener || mentions_name(line, name))
 }
 
 #[cfg(test)]

@@ -7,10 +7,11 @@
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 
-use gateway_xds::message::encode::{contents, put_field};
+use gateway_xds::message::decode::contents;
+use gateway_xds::message::decode::may_mention;
+use gateway_xds::message::encode::put_field;
 use gateway_xds::table::{Resource, ResourceType};
 
-use crate::protocol::references::may_mention;
 use crate::protocol::stream::{ResendPolicy, SentChange, TypeState, XdsStream};
 
 impl XdsStream {

@@ -14,7 +14,7 @@ use envoy_types::pb::envoy::config::endpoint::v3::ClusterLoadAssignment;
 use envoy_types::pb::envoy::config::endpoint::v3::cluster_load_assignment::Policy;
 use envoy_types::pb::google::protobuf::Struct;
 use gateway_xds::table::{Resource, ResourceType};
-use gateway_xds::{can_be_rebuilt, usual_name};
+use gateway_xds::{can_be_rebuilt, without_content_hash};
 use prost::Message as _;
 
 use crate::protocol::stream::XdsStream;
@@ -27,7 +27,7 @@ const MAX_REFRESHED: usize = 256;
 impl XdsStream {
     /// Notes whether the retained cluster `name` can overwrite the gauges of its replacement.
     pub(super) fn note_gauge_writer(&mut self, name: &Arc<str>) {
-        let usual = usual_name(name);
+        let usual = without_content_hash(name);
         let clusters = self.types.get(&ResourceType::Cluster);
         let Some(retained) = clusters.and_then(|clusters| clusters.known.get(name)) else {
             return;
@@ -56,7 +56,7 @@ impl XdsStream {
         // A cluster without EDS has to be built again, which only an edit of it justifies.
         let mut clusters = Vec::new();
         for name in std::mem::take(&mut self.types.get_mut(&ResourceType::Cluster)?.revived) {
-            let usual = usual_name(&name);
+            let usual = without_content_hash(&name);
             if !self.has_namesake(&name) {
                 continue;
             }
@@ -89,7 +89,7 @@ impl XdsStream {
         retention.gauge_writers.retain(|name| {
             let is_retained = clusters.retained.contains_key(name);
             if is_due || !is_retained {
-                retention.stale_gauges.insert(usual_name(name).to_owned());
+                retention.stale_gauges.insert(without_content_hash(name).to_owned());
             }
             is_retained
         });

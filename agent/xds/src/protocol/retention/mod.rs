@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use gateway_xds::table::ResourceType;
-use gateway_xds::usual_name;
+use gateway_xds::without_content_hash;
 
 use crate::protocol::metadata::DRAIN_MARGIN;
 use crate::protocol::stream::{RESUME_PAUSE, RetentionPhase, XdsStream};
@@ -39,7 +39,7 @@ impl XdsStream {
         let Some(clusters) = self.types.get(&ResourceType::Cluster) else {
             return false;
         };
-        let mut namesakes = clusters.known.by_usual_name(usual_name(cluster));
+        let mut namesakes = clusters.known.by_usual_name(without_content_hash(cluster));
         namesakes.any(|other| *other.name != *cluster)
     }
 

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use gateway_xds::message::decode::may_mention;
 use gateway_xds::table::{Resource, ResourceType};
 
-use crate::protocol::references::{may_mention, mentioned};
+use crate::protocol::references::mentioned;
 use crate::protocol::stream::{TypeState, XdsStream};
 
 impl XdsStream {

@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use envoy_types::pb::envoy::service::discovery::v3::DeltaDiscoveryRequest;
 use gateway_xds::filter_slots::{latest_renewals, renewed_name};
+use gateway_xds::message::decode::may_mention;
 use gateway_xds::table::{Resource, ResourceType};
 
 use super::version;
 use crate::cache::Snapshot;
-use crate::protocol::references::may_mention;
 use crate::protocol::stream::XdsStream;
 
 impl XdsStream {

@@ -14,9 +14,10 @@ use envoy_types::pb::envoy::extensions::filters::http::router::v3::Router;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3 as hcm;
 use envoy_types::pb::envoy::service::discovery::v3::DeltaDiscoveryRequest;
 use envoy_types::pb::google::protobuf::Any;
+use gateway_xds::message::decode::may_mention;
 use gateway_xds::message::encode::{encode, pack};
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
-use gateway_xds::{MetadataScope, WireCache, usual_name};
+use gateway_xds::{MetadataScope, WireCache, without_content_hash};
 use proptest::prelude::*;
 use prost::Message as _;
 
@@ -26,7 +27,6 @@ use crate::cache::Snapshot;
 use crate::fake_envoy::{FakeEnvoy, RETENTION};
 use crate::protocol::delta;
 use crate::protocol::push::Push;
-use crate::protocol::references::may_mention;
 use crate::protocol::stream::{XdsStream, XdsVariant};
 
 const SLOTS: usize = 24;
@@ -338,7 +338,7 @@ impl Proxy {
 
     fn clusters(&self) -> Vec<&str> {
         let names = self.versions[&ResourceType::Cluster].keys();
-        names.map(|name| usual_name(name)).collect()
+        names.map(|name| without_content_hash(name)).collect()
     }
 
     /// Gives the slots the versions of a build that didn't mark them.

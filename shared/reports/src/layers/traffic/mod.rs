@@ -20,7 +20,7 @@ use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::{count, list};
 use gateway_ir::destination::BackendCluster;
-use gateway_xds::plain_name;
+use gateway_xds::without_hashes;
 
 use super::delivery::{has_other_version, proxies};
 use super::snapshot::why_never_published;
@@ -439,12 +439,15 @@ impl<'a> FleetResources<'a> {
         older_routes: &BTreeSet<String>,
     ) -> Option<ResourceProblem> {
         // With filter slots, a proxy knows it by its plain name.
-        if routes.iter().any(|loaded| loaded == name || loaded == plain_name(name)) {
+        if routes
+            .iter()
+            .any(|loaded| loaded == name || loaded == without_hashes(name))
+        {
             return None;
         }
         // The older routes keep serving, and the delivery layer reports what delays the new ones.
-        let name = plain_name(name);
-        let has_older_version = routes.iter().any(|loaded| plain_name(loaded) == name);
+        let name = without_hashes(name);
+        let has_older_version = routes.iter().any(|loaded| without_hashes(loaded) == name);
         if has_older_version && self.generated.routes.is_subset(older_routes) {
             return None;
         }

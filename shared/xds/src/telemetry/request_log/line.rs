@@ -1,6 +1,6 @@
 //! The formats of the log's entries, and their parsers. Only the last field of a format can contain spaces.
 
-use crate::table::hashed_name::usual_name;
+use crate::table::hashed_name::without_content_hash;
 
 /// The name of the route for other listeners' names. It can't collide: names of routes made from objects have slashes.
 pub const MISDIRECTED_ROUTE: &str = "misdirected";
@@ -195,7 +195,7 @@ impl<'l> RequestLogLine<'l> {
             flags: next()?,
             milliseconds: next()?.parse().unwrap_or_default(),
             route: next()?,
-            cluster: usual_name(next()?),
+            cluster: without_content_hash(next()?),
             endpoint: next()?,
             details: next()?,
             reason: next()?,
@@ -264,7 +264,7 @@ impl<'l> ConnectionLine<'l> {
             milliseconds: next()?.parse().unwrap_or_default(),
             received: next()?.parse().unwrap_or_default(),
             sent: next()?.parse().unwrap_or_default(),
-            cluster: usual_name(next()?),
+            cluster: without_content_hash(next()?),
             endpoint: next()?,
             terminates_tls: !next()?.is_empty(),
             has_handshake: !next()?.is_empty(),

@@ -1,4 +1,4 @@
-//! Words the errors of libraries for logs, statuses, Events and reports.
+//! Words the errors of libraries for messages, logs, statuses, Events and reports.
 
 use std::error::Error;
 
@@ -6,7 +6,10 @@ use hyper_util::client::legacy;
 use kube::client::AuthError;
 use kube::config::KubeconfigError;
 use tokio_rustls::rustls::pki_types::pem;
-use tokio_rustls::rustls::{self, CertificateError};
+use tokio_rustls::rustls::{self, AlertDescription, CertificateError};
+
+/// What the TLS library can sign and verify with.
+pub const SUPPORTED_KEYS: &str = "supported are RSA with 2048 bits or more, P-256, P-384 and Ed25519, but not P-521";
 
 /// An error and its causes on one line. Use it instead of `Display`, which prints Rust's debug format for the errors
 /// of kube, tonic and rustls. For an `anyhow::Error`, pass `&*error`.
@@ -39,6 +42,11 @@ fn library_error_text(error: &(dyn Error + 'static)) -> Option<String> {
     }
     if let Some(rustls::Error::InvalidCertificate(fault)) = error.downcast_ref::<rustls::Error>() {
         return certificate_fault_text(fault);
+    }
+    if let Some(rustls::Error::AlertReceived(AlertDescription::HandshakeFailure)) = error.downcast_ref() {
+        return Some(format!(
+            "the server refused the TLS handshake, perhaps because of the type of its key: {SUPPORTED_KEYS}"
+        ));
     }
     if error.is::<legacy::Error>() {
         return Some(error_text(error.source()?));
@@ -91,6 +99,16 @@ fn certificate_fault_text(fault: &CertificateError) -> Option<String> {
             "the server's certificate is not valid for {}",
             expected.to_str()
         )),
+        CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => Some(format!(
+            "the server's certificate has an unsupported signature: {SUPPORTED_KEYS}"
+        )),
+        // rustls doesn't export the type of this error.
+        CertificateError::Other(reason) if reason.to_string().contains("CaUsedAsEndEntity") => Some(
+            "the server's certificate is a CA certificate (CA:TRUE), which is not accepted from a server; \
+             have it issued again with basicConstraints=CA:FALSE"
+                .to_owned(),
+        ),
         CertificateError::Other(reason) => Some(format!("the certificate is invalid: {reason}")),
         _ => None,
     }
