@@ -121,10 +121,11 @@ edits-mistakes: .venv/testing ## Test that an object that Envoy rejects affects 
 	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/long/edits/run_mistakes.py \
 	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(MISTAKES)
 
-edits-sample: ## Test 60 of those edits, over both profiles, Envoy versions and filter layouts, a pair that once crashed Envoy, and 16 rounds of mistakes
+edits-sample: ## Test 60 of those edits, over both profiles, Envoy versions and filter layouts, a pair that once crashed Envoy, and 17 rounds of mistakes
 	@$(MAKE) --no-print-directory edits EDITS="--count 60 --per-round 12 --jobs 5 --rate 64 $(EDITS)"
 	@$(MAKE) --no-print-directory edits EDITS="--only 9 30 --drain 1 --rate 300"
 	@$(MAKE) --no-print-directory edits-mistakes MISTAKES="--count 16 --per-batch 4 --jobs 4 --rate 50 --limit 60 $(MISTAKES)"
+	@$(MAKE) --no-print-directory edits-mistakes MISTAKES="--only 457 --rate 300 --limit 60"
 
 ingress-nginx: .venv/testing ## Test converted Ingresses against the recorded responses of the real ingress-nginx ([INGRESS_NGINX="--only cors --verbose"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)

@@ -15,8 +15,8 @@ use envoy_types::pb::envoy::r#type::matcher::v3::RegexMatchAndSubstitute;
 use gateway_ir::values::regular_expression::cache::ExpressionCache;
 use gateway_xds::{MISSING_CLUSTER, RETRY_ON_HEADER};
 
+use crate::matching::string_match::{regex_replace, string_matches};
 use crate::request::Request;
-use crate::string_match::{regex_replace, string_matches};
 
 /// What happens to a request that matched a route.
 #[derive(Clone, Debug, PartialEq)]

@@ -282,10 +282,8 @@ impl TracedProblems {
             let is_relevant = problem.severity == Severity::Warning
                 || (problem.is_error() && rule_layers.is_none())
                 || keeps_clients_out(problem);
-            let is_listed = of_rule
-                .iter()
-                .chain(&of_listener)
-                .any(|other| other.code == problem.code);
+            let is_listed = of_rule.iter().any(|other| other.code == problem.code)
+                || of_listener.iter().any(|other| problem.repeats(other));
             if is_relevant && !is_listed {
                 of_listener.push(problem.clone());
             }

@@ -17,8 +17,8 @@ use gateway_ir::values::regular_expression::cache::ExpressionCache;
 use gateway_reports::traffic::listeners::request_headers::DEFAULT_HEADER_LIMIT_KIB;
 use prost::Message as _;
 
+use crate::matching::string_match::string_matches;
 use crate::request::Request;
-use crate::string_match::string_matches;
 
 const FORWARDED_PROTO: &str = "x-forwarded-proto";
 

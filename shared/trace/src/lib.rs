@@ -27,7 +27,6 @@ pub mod matching;
 mod path;
 pub mod report;
 pub mod request;
-mod string_match;
 
 use std::net::IpAddr;
 use std::rc::Rc;

@@ -613,7 +613,7 @@ mod tests {
             .insert(Arc::new(Resource::new("other", &b"o"[..])));
         table
             .of_mut(ResourceType::Listener)
-            .insert(Arc::new(Resource::new("tcp-80", &b"uses infra/tls"[..])));
+            .insert(Arc::new(Resource::new("tcp-80", &b"\x0a\x09infra/tls"[..])));
         table
             .of_mut(ResourceType::Secret)
             .insert(Arc::new(Resource::new("infra/tls", &b"s"[..])));
@@ -824,11 +824,16 @@ mod tests {
             )]))
         };
         assert!(rejecting("infra/tls").has_warning());
-        let of_another = rejecting("infra/other");
-        assert!(
-            of_another.verdict == Verdict::Yes && !of_another.has_warning(),
-            "{of_another:?}"
-        );
+        for name in ["infra/other", "infra/tl", "infra/tls-v2"] {
+            let layer = rejecting(name);
+            assert!(layer.verdict == Verdict::Yes && !layer.has_warning(), "{layer:?}");
+        }
+    }
+
+    #[test]
+    fn error_of_a_listener_is_not_taken_from_one_whose_name_contains_its_name() {
+        let error = "Error adding/updating listener(s) my-edge/http: bad key\nedge/http: bad port\n";
+        assert_eq!(error_for_resource("edge/http", error), "edge/http: bad port");
     }
 
     #[test]

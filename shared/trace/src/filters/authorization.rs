@@ -17,9 +17,9 @@ use serde_json::Value;
 use super::effect::FilterEffect;
 use super::token::strings;
 use crate::client::cidr_contains;
+use crate::matching::string_match::regex_matches;
 use crate::report::FilterStep;
 use crate::request::Request;
-use crate::string_match::regex_matches;
 
 /// How many differences from rules that allow are listed.
 const MAX_DIFFERENCES: usize = 5;

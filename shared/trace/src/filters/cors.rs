@@ -6,8 +6,8 @@ use gateway_findings::words::list;
 use gateway_ir::values::regular_expression::cache::ExpressionCache;
 
 use super::effect::Refusal;
+use crate::matching::string_match::string_matches;
 use crate::request::Request;
-use crate::string_match::string_matches;
 
 /// The methods and headers that browsers allow without a CORS header (Fetch, "CORS-safelisted").
 const SAFE_METHODS: [&str; 3] = ["GET", "HEAD", "POST"];

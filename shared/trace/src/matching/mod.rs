@@ -1,5 +1,7 @@
 //! Virtual host selection and route matching.
 
+pub(crate) mod string_match;
+
 use std::fmt;
 
 use envoy_types::pb::envoy::config::route::v3::header_matcher::HeaderMatchSpecifier;
@@ -13,9 +15,9 @@ use envoy_types::pb::envoy::r#type::matcher::v3::string_matcher::MatchPattern;
 use gateway_ir::values::regular_expression::cache::ExpressionCache;
 use gateway_redaction::placeholders::is_placeholder;
 
+use self::string_match::{regex_matches, string_matches};
 use crate::client::depends_on_client_address;
 use crate::request::{Request, without_port};
-use crate::string_match::{regex_matches, string_matches};
 
 /// Why a route doesn't match a request: the first condition that fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
