@@ -1,6 +1,7 @@
 //! The whole pipeline, from inputs to xDS snapshots, as one call.
 
 mod aliases;
+mod credentials;
 #[doc(hidden)]
 pub mod drains;
 mod metadata_readers;
@@ -19,7 +20,7 @@ use gateway_resources::{LookupKey, Resources};
 use gateway_translate::engine::policy_index::Decider;
 use gateway_translate::translate::{self, Translation};
 use gateway_xds as xds;
-use gateway_xds::filter_slots::SlotInputs;
+use gateway_xds::filter_slots::{NoSlots, SlotInputs};
 use gateway_xds::table::{Resource, XdsResources};
 use metadata_readers::{bootstrap_text, configured_readers, needed_scope};
 
@@ -69,22 +70,39 @@ impl PipelineOutput {
 
     /// The resources of the fleet `ir_key` under the names that its proxies get, for an output of [`run`].
     pub fn with_wire_names(&self, ir_key: &str) -> Option<Arc<XdsResources>> {
-        let wire = self.wire(ir_key, &self.service_backends(), &mut xds::WireCache::default())?;
+        let wire = self.wire(ir_key, &self.name_inputs(), &mut xds::WireCache::default())?;
         Some(wire.resources)
     }
 
+    /// Whether the names that proxies get have a hash.
+    #[doc(hidden)]
+    pub fn has_hashed_names(&self) -> bool {
+        let flags = self.resources.runtime_flags();
+        flags.and_then(|flags| flags.listed(RuntimeFlags::HASHED_NAMES)) != Some(false)
+    }
+
+    fn name_inputs(&self) -> NameInputs {
+        NameInputs {
+            service_backends: self.service_backends(),
+            credential_recipients: Arc::new(credentials::recipients(&self.resources)),
+        }
+    }
+
     /// What the proxies of the fleet `ir_key` get.
-    fn wire(
-        &self,
-        ir_key: &str,
-        service_backends: &BTreeSet<ObjectKey>,
-        cache: &mut xds::WireCache,
-    ) -> Option<xds::WireXds> {
+    fn wire(&self, ir_key: &str, inputs: &NameInputs, cache: &mut xds::WireCache) -> Option<xds::WireXds> {
         let snapshot = self.snapshots.get(ir_key)?;
         let infra = self.translation.fleets.get(ir_key).map(|fleet| &*fleet.infra);
-        let readers = configured_readers(&self.config, infra, &snapshot.patched);
-        cache.set_service_backends(service_backends);
-        cache.set_slot_inputs(self.slot_inputs(ir_key).map(Arc::new));
+        let mut readers = configured_readers(&self.config, infra, &snapshot.patched);
+        cache.set_service_backends(&inputs.service_backends);
+        cache.set_credential_recipients(&inputs.credential_recipients);
+        if !self.has_hashed_names() {
+            // Tools that read Envoy's admin interface expect the metadata too.
+            if !readers.contains(&xds::MetadataReader::RuntimeFlag) {
+                readers.push(xds::MetadataReader::RuntimeFlag);
+            }
+            cache.keep_usual_names();
+        }
+        cache.set_slot_inputs(self.slot_inputs(ir_key).ok().map(Arc::new));
         let mut wire = cache.update_with(&snapshot.table, needed_scope(&readers), &bootstrap_text(infra));
         if !readers.is_empty() {
             wire.readers = readers.into();
@@ -92,29 +110,38 @@ impl PipelineOutput {
         Some(wire)
     }
 
-    /// What the filter slots of the fleet `ir_key` are made from, if it has any. Only the agent's server can fill them, so a
-    /// caller that sets no runtime flags gets none.
+    /// What the filter slots of the fleet `ir_key` are made from. Only the agent's server can fill them, so a caller that
+    /// sets no runtime flags gets none.
+    ///
+    /// # Errors
+    /// When the fleet has no slots.
     #[doc(hidden)]
-    pub fn slot_inputs(&self, ir_key: &str) -> Option<SlotInputs> {
-        // The oldest supported Envoy names the statistics of a filter after its slot.
+    pub fn slot_inputs(&self, ir_key: &str) -> Result<SlotInputs, NoSlots> {
+        let flags = self.resources.runtime_flags().ok_or(NoSlots::NotServed)?;
+        let ir = self.translation.xds.get(ir_key).ok_or(NoSlots::NotServed)?;
         let version = self.envoy_version(ir_key);
-        let has_slots = match self.resources.runtime_flags()?.listed(RuntimeFlags::FILTER_SLOTS) {
-            Some(is_enabled) => is_enabled && version >= EnvoyVersion::OLDEST,
-            None => version > EnvoyVersion::OLDEST,
+        let is_too_old = match flags.listed(RuntimeFlags::FILTER_SLOTS) {
+            Some(false) => return Err(NoSlots::FlagDisabled),
+            Some(true) => version < EnvoyVersion::OLDEST,
+            // The oldest supported Envoy names the statistics of a filter after its slot.
+            None => version <= EnvoyVersion::OLDEST,
         };
-        if !has_slots {
-            return None;
+        if is_too_old {
+            return Err(NoSlots::OldEnvoy(version));
         }
-        SlotInputs::of(
-            self.translation.xds.get(ir_key)?,
-            &xds::XdsBuildOptions::from(&self.config),
-        )
+        SlotInputs::of(ir, &xds::XdsBuildOptions::from(&self.config))
     }
 
     /// The results of the xDS patches of all fleets.
     pub fn patch_results(&self) -> impl Iterator<Item = &ir::patch::PatchResult> {
         self.snapshots.values().flat_map(|snapshot| snapshot.patched.iter())
     }
+}
+
+/// What the names on the wire depend on, besides a fleet's table.
+struct NameInputs {
+    service_backends: BTreeSet<ObjectKey>,
+    credential_recipients: Arc<credentials::Recipients>,
 }
 
 fn envoy_version(resources: &Resources, config: &Config, translation: &Translation, ir_key: &str) -> EnvoyVersion {
@@ -258,9 +285,9 @@ pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> Pipelin
 /// which only a caller that serves proxies needs to spend.
 pub fn run_for_proxies(resources: &Resources, config: &Config, cache: &mut Cache) -> PipelineOutput {
     let mut output = run(resources, config, cache);
-    let service_backends = output.service_backends();
+    let inputs = output.name_inputs();
     for (key, cached) in &mut cache.fleets {
-        if let Some(xds::WireXds { resources, readers }) = output.wire(key, &service_backends, &mut cached.wire)
+        if let Some(xds::WireXds { resources, readers }) = output.wire(key, &inputs, &mut cached.wire)
             && let Some(snapshot) = output.snapshots.get_mut(key)
         {
             snapshot.wire = resources;

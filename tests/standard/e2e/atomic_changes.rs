@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use gateway_pipeline_tests::policies::JWKS;
+use gateway_pipeline_tests::manifests::{filter_ref, route_filter};
 use gateway_plugin_input::exit::Exit;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::{Connection, get, loopback};
@@ -104,28 +104,44 @@ async fn gauges_follow_the_serving_cluster_after_an_undo_and_when_the_old_backen
 
 test_on_both_envoys!(gauges_follow_the_serving_cluster_after_an_undo_and_when_the_old_backend_stops);
 
-async fn cluster_whose_name_is_read_refuses_old_routes_instead_of_giving_them_its_new_backend(program: &Path) {
+async fn draining_connection_keeps_its_credential_when_the_backend_and_the_credential_change(program: &Path) {
     let shop = Shop::start(program, "60s").await;
-    let rule = format!("authorization: {{rules: [{{action: Allow, cel: \"xds.cluster_name == '{CLUSTER}'\"}}]}}");
-    shop.route_to("cart", &policy("SecurityPolicy", &rule)).await;
     let request = get("shop.example.com/");
-    let mut idle = Connection::open(loopback(ports::HTTP)).await.expect("a connection");
-    assert_eq!(idle.send(&request).await.expect("a response").backend(), "cart");
+    let inject = async |backend: &str| {
+        let rule = format!(
+            "filters: [{}], backendRefs: [{{name: {backend}, port: 80}}]",
+            filter_ref("key")
+        );
+        let route = http_route("web", &format!("  rules: [{{{rule}}}]"));
+        let filter = route_filter("key", "credentialInjection: {credential: {valueRef: {name: key}}}");
+        let head = "apiVersion: v1\nkind: Secret\nmetadata: {name: key, namespace: shop}";
+        let secret = format!("{head}\nstringData: {{credential: for-{backend}}}");
+        shop.host.write("route.yaml", &[&route, &filter, &secret]);
+        request
+            .send_until(
+                ports::HTTP,
+                |response| response.status == 200 && response.backend() == backend,
+                || shop.host.log(),
+            )
+            .await;
+    };
+    let credential_on = async |connection: &mut Connection| {
+        let response = connection.send(&request).await.expect("a response");
+        response.seen_header("authorization")
+    };
 
-    let jwt = format!("jwt: {{providers: [{{name: login, localJWKS: {{type: Inline, inline: '{JWKS}'}}}}]}}");
-    // A setting of the listener makes the idle connection drain, and keep its old routes.
-    let client_settings = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: ClientTrafficPolicy\nmetadata: {name: edge, namespace: infra}\n\
-        spec: {targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}], path: {disableMergeSlashes: true}}";
-    let security = policy("SecurityPolicy", &format!("{rule}, {jwt}"));
-    shop.write("admin", &format!("{security}\n---\n{client_settings}"));
-    request
-        .send_until(ports::HTTP, |response| response.status == 401, || shop.host.log())
-        .await;
-    assert_eq!(idle.send(&request).await.expect("a response").status, 503);
-    assert_eq!(shop.admin.request_count(), 0);
+    inject("cart").await;
+    let mut old = Connection::open(loopback(ports::HTTP)).await.expect("a connection");
+    assert_eq!(credential_on(&mut old).await.as_deref(), Some("for-cart"));
+    inject("admin").await;
+    let mut new = Connection::open(loopback(ports::HTTP)).await.expect("a connection");
+    assert_eq!(credential_on(&mut new).await.as_deref(), Some("for-admin"));
+    let served_by_admin = shop.admin.request_count();
+    assert_eq!(credential_on(&mut old).await.as_deref(), Some("for-cart"));
+    assert_eq!(shop.admin.request_count(), served_by_admin);
 }
 
-test_on_both_envoys!(cluster_whose_name_is_read_refuses_old_routes_instead_of_giving_them_its_new_backend);
+test_on_both_envoys!(draining_connection_keeps_its_credential_when_the_backend_and_the_credential_change);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn commands_and_metrics_show_usual_names_and_only_the_serving_cluster() {

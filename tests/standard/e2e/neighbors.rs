@@ -200,20 +200,6 @@ async fn each_kind_of_policy_is_enforced_without_a_drain(program: &Path) {
         );
     }
 
-    let filter = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: HTTPRouteFilter\nmetadata: {name: inject, namespace: shop}\n\
-                  spec: {credentialInjection: {credential: {valueRef: {name: secret}}}}";
-    let reference = "filters: [{type: ExtensionRef, extensionRef: {group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: inject}}]";
-    for credential in ["first", "second"] {
-        shared
-            .apply(&[
-                route("team", reference),
-                filter.to_owned(),
-                secret("credential", credential),
-            ])
-            .await;
-        let response = to("team").send(ports::HTTP).await.expect("a response");
-        assert_eq!(response.seen_header("authorization").as_deref(), Some(credential));
-    }
     shared
         .apply(&[route("team", "").replace("HTTPRoute", "GRPCRoute")])
         .await;
@@ -222,6 +208,30 @@ async fn each_kind_of_policy_is_enforced_without_a_drain(program: &Path) {
 }
 
 test_on_both_envoys!(each_kind_of_policy_is_enforced_without_a_drain);
+
+async fn injected_credential_is_rotated_without_a_drain(program: &Path) {
+    let filter = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: HTTPRouteFilter\nmetadata: {name: inject, namespace: shop}\n\
+                  spec: {credentialInjection: {credential: {valueRef: {name: secret}}}}";
+    let reference = "filters: [{type: ExtensionRef, extensionRef: {group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: inject}}]";
+    let objects = |credential| {
+        [
+            route("team", reference),
+            filter.to_owned(),
+            secret("credential", credential),
+        ]
+    };
+    let mut shared = SharedGateway::start(program, WITH_SLOTS, &[]).await;
+    shared.apply(&objects("first")).await;
+    let drains = shared.drains().await;
+    for credential in ["second", "third"] {
+        shared.apply(&objects(credential)).await;
+        let response = to("team").send(ports::HTTP).await.expect("a response");
+        assert_eq!(response.seen_header("authorization").as_deref(), Some(credential));
+    }
+    assert_eq!(shared.drains().await, drains);
+}
+
+test_on_both_envoys!(injected_credential_is_rotated_without_a_drain);
 
 async fn statistics_of_a_filter_keep_their_names_by_default(program: &Path) {
     let shared = SharedGateway::start(program, "", &[with_policy("team", SECURITY, &local_jwt(""))]).await;
@@ -351,6 +361,22 @@ async fn diff_and_timeline_name_a_drain_exactly_when_envoy_has_one() {
             .run("explain httproute/chat -n shop --since 5m", String::new())
             .await;
         assert_eq!(timeline.contains("began to drain listener http"), drains, "{timeline}");
+
+        let explained = shared.run("explain gateway/edge -n infra", String::new()).await;
+        let slots = match flags {
+            WITHOUT_SLOTS => "no filter slots, because the runtime flag FilterSlots is disabled",
+            _ => "in filter slots",
+        };
+        assert!(explained.contains(slots), "{explained}");
+        wait::until("the log has the drain once, and no other", async || {
+            let log = shared.host.log();
+            anyhow::ensure!(
+                log.matches("Envoy drains listener http").count() == usize::from(drains),
+                "{log}"
+            );
+            Ok(())
+        })
+        .await;
     }
 }
 

@@ -255,6 +255,7 @@ pub struct RuntimeFlags {
     /// 65532; `EndpointSliceIndex` has no effect in this agent.
     /// `OIDCTokenCookieChunking` splits large OIDC tokens across cookies, and is also on when absent.
     /// `FilterSlots` keeps a Route's change from draining its listener, and is on when absent from Envoy 1.40.
+    /// `HashedNames` makes changes atomic with a hash in the names that Envoy gets, and is on when absent.
     pub disabled: Vec<RuntimeFlag>,
 }
 
@@ -297,8 +298,10 @@ pub struct EnvoyGatewayAdminAddress {
 impl RuntimeFlags {
     /// Listeners have slots for the filters of their routes, so that a change of those drains no connection.
     pub const FILTER_SLOTS: &str = "FilterSlots";
+    /// Clusters, secrets and route configurations have a hash in the names that Envoy gets, so that changes are atomic.
+    pub const HASHED_NAMES: &str = "HashedNames";
     /// The known flags without a variant.
-    pub const OTHER_NAMES: &[&str] = &[Self::FILTER_SLOTS];
+    pub const OTHER_NAMES: &[&str] = &[Self::FILTER_SLOTS, Self::HASHED_NAMES];
 
     /// The profile of a configuration with these flags, whose `proxy_profile` is `clusters`.
     #[doc(hidden)]

@@ -129,17 +129,13 @@ pub(super) fn cluster_provided() -> LoadBalancingPolicy {
     policy("cluster_provided", &ClusterProvided {})
 }
 
-fn policy<M: Message + Name>(kind: &str, config: &M) -> LoadBalancingPolicy {
-    packed_policy(kind, pack(config))
-}
-
 /// The policy with one load balancer, whose name ends with `kind`.
-pub(crate) fn packed_policy(kind: &str, config: wkt::Any) -> LoadBalancingPolicy {
+fn policy<M: Message + Name>(kind: &str, config: &M) -> LoadBalancingPolicy {
     LoadBalancingPolicy {
         policies: vec![Policy {
             typed_extension_config: Some(TypedExtensionConfig {
                 name: format!("envoy.load_balancing_policies.{kind}"),
-                typed_config: Some(config),
+                typed_config: Some(pack(config)),
             }),
         }],
     }

@@ -359,7 +359,7 @@ fn upstream_filters(source: &ClusterSource<'_>) -> Vec<HttpFilter> {
 }
 
 /// The end of every chain of upstream filters.
-pub(crate) fn upstream_codec() -> HttpFilter {
+fn upstream_codec() -> HttpFilter {
     HttpFilter {
         name: "envoy.extensions.filters.http.upstream_codec.v3.UpstreamCodec".to_owned(),
         config_type: Some(http_filter::ConfigType::TypedConfig(pack(&UpstreamCodec {}))),

@@ -168,11 +168,6 @@ pub(super) fn upstream_options(
     }))
 }
 
-/// The HTTP version of a cluster without these options.
-pub(crate) fn default_version() -> UpstreamProtocolOptions {
-    explicit(ProtocolConfig::HttpProtocolOptions(Http1ProtocolOptions::default()))
-}
-
 /// Chooses the upstream HTTP version; the first case that applies wins.
 fn version(source: &ClusterSource<'_>, requirements: ProtocolRequirements) -> UpstreamProtocolOptions {
     let http1 = || upstream_http1(source.traffic.http1.or(source.http1));

@@ -1,6 +1,6 @@
 //! Gives a fleet's listeners their slots, and every other setting that a route could otherwise add or remove.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use prost::Message as _;
@@ -162,15 +162,13 @@ fn read_managers(encoded: &[u8], inputs: &SlotInputs) -> Vec<(String, ManagerFil
     let Ok(listener) = Listener::decode(encoded) else {
         return Vec::new();
     };
-    let in_clusters: BTreeSet<&String> = inputs.credentials.values().map(|filter| &filter.name).collect();
     let reads_processor_state = reads_processor_state(encoded);
     let mut managers = Vec::new();
     for chain in listener.filter_chains.iter().chain(&listener.default_filter_chain) {
         let Some((name, mut manager)) = standing_manager(chain, inputs) else {
             continue;
         };
-        let mut filters = std::mem::take(&mut manager.http_filters);
-        filters.retain(|filter| !in_clusters.contains(&filter.name));
+        let filters = std::mem::take(&mut manager.http_filters);
         let settings = [
             without_hashes(&name).into(),
             client_settings::of_listener(&listener),

@@ -22,7 +22,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hashed_name::{HASH_MARK, without_content_hash};
+use hashed_name::{CredentialRecipients, HASH_MARK, without_content_hash};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use metadata_scope::MetadataScope;
@@ -207,6 +207,12 @@ impl ResourcesOfType {
         format!("{:032x}", self.digest)
     }
 
+    /// Takes the version of the resources that proxies are `sent` for these, which may be more.
+    #[doc(hidden)]
+    pub const fn take_version_of(&mut self, sent: &Self) {
+        self.digest = sent.digest;
+    }
+
     /// Shares the memory of `other` from now on, if it has the same names and versions.
     pub fn share(&mut self, other: &Self) {
         if self.digest == other.digest && !self.resources.ptr_eq(&other.resources) {
@@ -251,7 +257,8 @@ pub struct XdsResources {
     listeners: ResourcesOfType,
     routes: ResourcesOfType,
     runtimes: ResourcesOfType,
-    /// These two are only set on the wire.
+    /// These three are only set on the wire.
+    pub(crate) credential_recipients: Arc<CredentialRecipients>,
     pub(crate) metadata_scope: MetadataScope,
     pub(crate) slots: Option<Arc<FleetSlots>>,
 }
@@ -271,6 +278,11 @@ impl XdsResources {
     /// How much metadata the resources have on the wire.
     pub const fn metadata_scope(&self) -> MetadataScope {
         self.metadata_scope
+    }
+
+    /// What the names of injected credentials were made from.
+    pub const fn credential_recipients(&self) -> &Arc<CredentialRecipients> {
+        &self.credential_recipients
     }
 
     /// What the slots were made from, if the listeners have any.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rustc_hash::FxHashMap;
 
-use crate::message::pb::hcm::{HttpFilter, LocalReplyConfig};
+use crate::message::pb::hcm::LocalReplyConfig;
 
 /// What the layout with slots needs from the IR, because a table doesn't show it.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -16,8 +16,6 @@ pub struct SlotInputs {
     pub(crate) local_replies: BTreeMap<String, LocalReplyConfig>,
     /// The ports on which a TLSRoute can join HTTPS listeners.
     pub(crate) mixed_ports: BTreeSet<u32>,
-    /// By cluster: the filter of its rule that it runs in the listener's place.
-    pub(crate) credentials: BTreeMap<Arc<str>, HttpFilter>,
 }
 
 /// The slots of one route configuration, and the filters that its routes need in them.

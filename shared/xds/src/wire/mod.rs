@@ -6,10 +6,10 @@
 //!    read that, because it is most of Envoy's work on a route configuration.
 //! 4. [`filter_slots`](crate::filter_slots) takes the filters of routes out of the listeners.
 //!
+//! At rest, nothing but what `docs/operating/wire.md` lists may tell the result from the table.
 //! Each step only looks at what has changed since the previous table.
 
 mod drains;
-mod guard;
 mod items;
 mod names;
 pub(crate) mod owners;
@@ -27,15 +27,15 @@ use bytes::Bytes;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_ir::xds::Xds;
 use names::{WireNames, cluster_naming, secret_hash};
+use owners::INJECTED_CREDENTIAL;
 use reader::MetadataReader;
 use rewrite::{EarlierMessage, RenamedResources, WireRewriter};
 use survey::UseChanges;
 use uses::{ALL_DESTINATIONS, ResourceUse, ResourceUses};
 
-use crate::filter_hash::without_hashes;
-use crate::filter_slots::credential_injector::inject_in_clusters;
+use crate::filter_hash::{with_plain_names, without_hashes};
 use crate::filter_slots::listeners::SlotCache;
-use crate::table::hashed_name::NameHash;
+use crate::table::hashed_name::{CredentialRecipients, NameHash};
 use crate::table::metadata_scope::MetadataScope;
 use crate::table::slot_plan::SlotInputs;
 use crate::table::{Resource, ResourceType, ResourcesOfType, XdsResourceChange, XdsResources};
@@ -58,7 +58,9 @@ pub struct WireCache {
     result: WireXds,
     slot_inputs: Option<Arc<SlotInputs>>,
     slots: SlotCache,
-    /// The input with credentials in clusters, and the result without slots.
+    /// Whether `names` has other recipients of credentials than `listed` was made with.
+    has_new_recipients: bool,
+    /// The last input of [`Self::follow`], and its result, which has no slots.
     table: Arc<XdsResources>,
     listed: Arc<XdsResources>,
     uses: ResourceUses,
@@ -84,6 +86,22 @@ impl WireCache {
             };
             self.names.service_backends.clone_from(backends);
         }
+    }
+
+    /// Says which backends get each injected credential. A table only shows those that have endpoints.
+    #[doc(hidden)]
+    pub fn set_credential_recipients(&mut self, recipients: &Arc<CredentialRecipients>) {
+        if self.names.credential_recipients != *recipients {
+            self.names.credential_recipients = Arc::clone(recipients);
+            self.has_new_recipients = true;
+            self.input = None;
+        }
+    }
+
+    /// Gives no cluster or secret a hash. Without slots, proxies then get the table as it is displayed.
+    #[doc(hidden)]
+    pub const fn keep_usual_names(&mut self) {
+        self.names.keeps_all = true;
     }
 
     /// Gives the listeners filter slots, or takes them away.
@@ -117,8 +135,12 @@ impl WireCache {
             return self.result.clone();
         }
         if let Some(inputs) = self.slot_inputs.clone() {
-            self.follow(&inject_in_clusters(table, &inputs), scope, bootstrap);
+            self.follow(table, scope, bootstrap);
             self.result.resources = Arc::new(self.slots.with_slots(&self.listed, &inputs));
+        } else if self.names.keeps_all {
+            let mut plain = with_plain_names(table);
+            plain.metadata_scope = MetadataScope::Everything;
+            self.result.resources = Arc::new(plain);
         } else {
             self.follow(table, scope, bootstrap);
             self.result.resources = Arc::clone(&self.listed);
@@ -141,12 +163,16 @@ impl WireCache {
         // Each type only refers to those before it, except that listeners name their route configurations.
         let mut wire = XdsResources::clone(&self.listed);
         wire.metadata_scope = scope;
-        for name in self.outdated(
-            ResourceType::Secret,
-            &previous,
-            &changed_uses,
-            &RenamedResources::default(),
-        ) {
+        wire.credential_recipients = Arc::clone(&self.names.credential_recipients);
+        let nothing = RenamedResources::default();
+        let mut secrets = self.outdated(ResourceType::Secret, &previous, &changed_uses, &nothing);
+        if std::mem::take(&mut self.has_new_recipients) {
+            let credentials = table
+                .of(ResourceType::Secret)
+                .starting_with(INJECTED_CREDENTIAL.to_owned());
+            secrets.extend(credentials.map(|secret| Arc::clone(&secret.name)));
+        }
+        for name in secrets {
             self.write_secret(name, &mut wire, &mut renamed);
         }
         let mut clusters = self.outdated(ResourceType::Cluster, &previous, &changed_uses, &renamed);
@@ -203,7 +229,7 @@ impl WireCache {
         for changed in changed_uses {
             match changed {
                 ResourceUse::Name(name, _) if name != ALL_DESTINATIONS => concerned.extend(resources.get(name)),
-                ResourceUse::Name(..) | ResourceUse::ReadingFilter(..) => prefixes.extend([""]),
+                ResourceUse::Name(..) | ResourceUse::ReadingFilter(..) | ResourceUse::Tracing => prefixes.extend([""]),
                 ResourceUse::Prefix(prefix) => prefixes.extend([prefix.as_str()]),
                 ResourceUse::Metadata(..) => {}
             }
@@ -224,7 +250,7 @@ impl WireCache {
 
     fn write_secret(&mut self, name: Arc<str>, wire: &mut XdsResources, renamed: &mut RenamedResources) {
         let secret = self.table.of(ResourceType::Secret).get(&name);
-        let hash = secret.and_then(|secret| secret_hash(secret, &self.uses));
+        let hash = secret.and_then(|secret| secret_hash(secret, &self.uses, &self.names));
         let old_hash = self.names.secrets.remove(&name);
         if hash != old_hash {
             renamed.add(&name);

@@ -6,13 +6,13 @@
 //! | A cluster that a listener's HTTP filter calls | The same without addresses, since a new name replaces the filter |
 //! | The cluster of a TCP, TLS or UDP route | The filter chains that forward to it. It changes in place unless those change anyway |
 //! | Endpoints | The above and the cluster's settings, so that the two change together |
-//! | An injected credential, or the CA of a backend | Its content |
-//! | An OIDC client secret | The client and its provider. Envoy 1.39 doesn't wait for a route's new secret, so it rotates in place |
+//! | An injected credential | Its header, and the backends that get it. It rotates in place, and no backend gets that of another |
+//! | An OIDC client secret | The client and its provider, likewise |
+//! | A certificate or CA | Nothing. Tools renew it unattended, so that must replace no cluster or listener |
 //! | A route configuration | The names that its listener's HTTP filters refer to |
-//! | A cluster or secret whose name is read | Nothing. Such a cluster gets a [guard](super::guard) |
+//! | A cluster or secret whose name is read | Nothing. It changes in place |
 //!
-//! A name depends on the table, the bootstrap and which Backends stand for a Service, and on no earlier version. So every
-//! replica chooses the same, also after a restart.
+//! A name depends on no earlier version. So every replica chooses the same, also after a restart.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,8 +21,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use rustc_hash::FxHashMap;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::guard::{BackendsLabel, can_be_guarded};
-use super::owners::{ClusterOwner, can_be_rebuilt, cluster_owner, is_injected_credential, is_named_after_referrer};
+use super::owners::{ClusterOwner, can_be_rebuilt, cluster_owner, injecting_filter, is_credential};
 use super::shapes::{self, FieldContent, NAME, VALUE, content_at, shaped_fields, text};
 use super::survey::secrets_of;
 use super::uses::{ALL_DESTINATIONS, NameUse, ResourceUses};
@@ -31,10 +30,8 @@ use crate::cluster::endpoints::ENDPOINTS;
 use crate::message::decode::contents;
 use crate::message::metadata::{NAMESPACE, other_namespaces};
 use crate::table::Resource;
-use crate::table::hashed_name::NameHash;
+use crate::table::hashed_name::{CredentialRecipients, NameHash};
 
-/// The path from a `Secret` to the file of its CA bundle.
-const CA_FILE: [u32; 3] = [4, 1, 1];
 /// The field number of the entries of `Metadata` and of `Struct`.
 const ENTRIES: u32 = 1;
 /// The path from our entry in `Metadata` to the `Struct` of its object.
@@ -48,7 +45,6 @@ const STRING_VALUE: [u32; 2] = [VALUE, 3];
 pub(super) struct ClusterNaming {
     pub(super) cluster: Option<NameHash>,
     pub(super) endpoints: Option<NameHash>,
-    pub(super) guard: Option<BackendsLabel>,
     /// Whether it has its metadata in every scope: because its routes read that, or because it must not change for a reader.
     pub(super) keeps_metadata: bool,
 }
@@ -60,6 +56,9 @@ pub(super) struct WireNames {
     pub(super) secrets: FxHashMap<Arc<str>, NameHash>,
     /// The Backends whose addresses are those of a Service.
     pub(super) service_backends: BTreeSet<ObjectKey>,
+    pub(super) credential_recipients: Arc<CredentialRecipients>,
+    /// Whether nothing gets a hash.
+    pub(super) keeps_all: bool,
 }
 
 /// A hash of several values in their order.
@@ -76,16 +75,24 @@ impl Meaning {
     }
 }
 
-pub(super) fn secret_hash(secret: &Resource, uses: &ResourceUses) -> Option<NameHash> {
-    let is_system_bundle = content_at(&secret.body, &CA_FILE).is_some();
-    let is_hashed = is_named_after_referrer(&secret.name) && !is_system_bundle && !uses.is_read(&secret.name);
-    let mut clients: Option<Meaning> = None;
+pub(super) fn secret_hash(secret: &Resource, uses: &ResourceUses, names: &WireNames) -> Option<NameHash> {
+    if names.keeps_all || !is_credential(&secret.name) || uses.is_read(&secret.name) {
+        return None;
+    }
+    let mut recipients: Option<Meaning> = None;
     for how in uses.of(&secret.name) {
         if let NameUse::OidcClient(client) = how {
-            clients.get_or_insert_default().add_hash(client);
+            recipients.get_or_insert_default().add_hash(client);
         }
     }
-    is_hashed.then_some(NameHash(clients.map_or(secret.version, |clients| clients.0)))
+    if let Some(backends) = injecting_filter(&secret.name).and_then(|filter| names.credential_recipients.get(&filter)) {
+        let recipients = recipients.get_or_insert_default();
+        for backend in backends {
+            recipients.add(backend.as_bytes());
+        }
+    }
+    // If the recipients are unknown, other content may be for another server.
+    Some(NameHash(recipients.map_or(secret.version, |recipients| recipients.0)))
 }
 
 /// The hash for the route configuration of a connection manager, from its HTTP filters in the table and on the wire.
@@ -113,24 +120,22 @@ pub(super) fn cluster_naming(
     let is_immutable = is_called_by_listener || !can_be_rebuilt(name, &cluster.body);
     naming.keeps_metadata |= is_immutable || uses.of(name).any(|how| matches!(how, NameUse::Datagrams(_)));
 
-    let secrets = secrets_of(&cluster.name, &cluster.body);
     let proxies = forwarding_proxies(name, uses);
-    let identity = proxies.unwrap_or_else(|| backends(cluster, endpoints, &secrets));
     // The usual name of a shared cluster can't come to mean another backend.
-    if is_read(name, owner, uses) || (owner == ClusterOwner::Backend && proxies.is_some()) {
-        let is_guarded = owner == ClusterOwner::Rule && can_be_guarded(&cluster.body);
-        naming.guard = is_guarded.then_some(BackendsLabel(identity.0));
+    if names.keeps_all || is_read(name, owner, uses) || (owner == ClusterOwner::Backend && proxies.is_some()) {
         naming.keeps_metadata |= proxies.is_none();
         return naming;
     }
 
-    let mut whole = identity;
+    let mut whole = proxies.unwrap_or_else(|| backends(cluster, endpoints));
     add_settings(&mut whole, &cluster.body, is_immutable);
     if has_metadata_reader {
         whole.add(NAMESPACE.as_bytes());
     }
-    for NameHash(content) in secrets.iter().filter_map(|secret| names.secrets.get(secret.as_str())) {
-        whole.add_hash(*content);
+    for secret in secrets_of(&cluster.name, &cluster.body) {
+        if let Some(NameHash(hash)) = names.secrets.get(secret.as_str()) {
+            whole.add_hash(*hash);
+        }
     }
     if proxies.is_none() && !is_called_by_listener {
         for locality in localities(cluster, endpoints) {
@@ -144,7 +149,10 @@ pub(super) fn cluster_naming(
 
 fn is_read(cluster: &str, owner: ClusterOwner, uses: &ResourceUses) -> bool {
     let is_destination = matches!(owner, ClusterOwner::Rule | ClusterOwner::Backend);
-    uses.is_read(cluster) || uses.has_prefix_of(cluster) || (is_destination && uses.is_read(ALL_DESTINATIONS))
+    uses.is_read(cluster)
+        || uses.has_prefix_of(cluster)
+        || uses.is_traced(cluster)
+        || (is_destination && uses.is_read(ALL_DESTINATIONS))
 }
 
 /// The filter chains and listener filters that forward to `cluster`, if there are any.
@@ -164,8 +172,8 @@ fn localities<'r>(cluster: &'r Resource, endpoints: Option<&'r Resource>) -> imp
     assignments.flat_map(|assignment| contents(assignment, ENDPOINTS))
 }
 
-/// Which backends `cluster` sends to, and with which of its `secrets` as the credential.
-fn backends(cluster: &Resource, endpoints: Option<&Resource>, secrets: &[String]) -> Meaning {
+/// Which backends `cluster` sends to.
+fn backends(cluster: &Resource, endpoints: Option<&Resource>) -> Meaning {
     let mut backends = Meaning::default();
     let mut previous = None;
     for locality in localities(cluster, endpoints) {
@@ -174,9 +182,6 @@ fn backends(cluster: &Resource, endpoints: Option<&Resource>, secrets: &[String]
         if previous.replace(backend) != Some(backend) {
             backends.add_hash(backend.0);
         }
-    }
-    for credential in secrets.iter().filter(|secret| is_injected_credential(secret)) {
-        backends.add(credential.as_bytes());
     }
     backends
 }

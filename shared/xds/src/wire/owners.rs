@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use gateway_api::kubernetes::metadata::ObjectKey;
 use regex::bytes::Regex;
 
 use super::shapes::text;
@@ -24,9 +25,8 @@ pub(super) enum ClusterOwner {
 }
 
 const EXTENSION_POLICY: &str = "envoyextensionpolicy/";
-const INJECTED_CREDENTIAL: &str = "credential_injector/credential/";
+pub(super) const INJECTED_CREDENTIAL: &str = "credential_injector/credential/";
 const OIDC_CLIENT_SECRET: &str = "oauth2/client_secret/";
-const BACKEND_CA_SUFFIX: &str = "-ca";
 
 const CLUSTER_PREFIXES: [(&str, ClusterOwner); 10] = [
     ("httproute/", ClusterOwner::Rule),
@@ -44,7 +44,7 @@ const CLUSTER_PREFIXES: [(&str, ClusterOwner); 10] = [
 /// Matches a part of every such name, so that most fields need no walk.
 static NAME_PARTS: LazyLock<Result<Regex, regex::Error>> = LazyLock::new(|| {
     let clusters = CLUSTER_PREFIXES.map(|(prefix, _)| prefix).join("|");
-    Regex::new(&[&clusters, INJECTED_CREDENTIAL, OIDC_CLIENT_SECRET, BACKEND_CA_SUFFIX].join("|"))
+    Regex::new(&[&clusters, INJECTED_CREDENTIAL, OIDC_CLIENT_SECRET].join("|"))
 });
 
 /// What the cluster `name` is named after. `None` for a cluster of the fleet itself, of a URL, or from a patch or hook.
@@ -79,18 +79,23 @@ pub(super) fn is_extension_backend(cluster: &str) -> bool {
     cluster.starts_with(EXTENSION_POLICY)
 }
 
-pub(super) fn is_injected_credential(secret: &str) -> bool {
-    secret.starts_with(INJECTED_CREDENTIAL)
+/// The HTTPRouteFilter that injects `secret`, if that is a credential.
+pub(super) fn injecting_filter(secret: &str) -> Option<ObjectKey> {
+    let filter = secret
+        .strip_prefix(INJECTED_CREDENTIAL)?
+        .strip_prefix("httproutefilter/")?;
+    let (namespace, name) = filter.split_once('/')?;
+    Some(ObjectKey::new(namespace, name))
 }
 
-/// Whether the `secret` is named after the filter or policy that refers to it. A certificate is named after its Secret.
-pub(super) fn is_named_after_referrer(secret: &str) -> bool {
-    is_injected_credential(secret) || secret.starts_with(OIDC_CLIENT_SECRET) || secret.ends_with(BACKEND_CA_SUFFIX)
+/// Whether `secret` is one that Envoy sends to a server, which must be the server that it is meant for.
+pub(super) fn is_credential(secret: &str) -> bool {
+    secret.starts_with(INJECTED_CREDENTIAL) || secret.starts_with(OIDC_CLIENT_SECRET)
 }
 
 /// Whether `text` has the form of the name of a cluster or secret that can get a hash.
 pub(super) fn is_owned_name(text: &str) -> bool {
-    (cluster_owner(text).is_some() || is_named_after_referrer(text)) && !text.contains(char::is_control)
+    (cluster_owner(text).is_some() || is_credential(text)) && !text.contains(char::is_control)
 }
 
 /// The texts at any depth of the `encoded` fields that may contain such a name.

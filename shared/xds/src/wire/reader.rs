@@ -10,7 +10,7 @@ use crate::table::ResourceType;
 pub enum MetadataReader {
     /// The translation isn't for proxies, so it didn't search for readers.
     NotSearched,
-    /// The runtime flag `AlwaysSendMetadata`.
+    /// The runtime flag `AlwaysSendMetadata`, or the disabled flag `HashedNames`.
     RuntimeFlag,
     /// An extension server, which can add anything to the resources.
     ExtensionServer,
@@ -50,7 +50,7 @@ impl fmt::Display for MetadataReader {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotSearched => out.write_str("any reader, since none was searched for"),
-            Self::RuntimeFlag => out.write_str("the runtime flag AlwaysSendMetadata"),
+            Self::RuntimeFlag => out.write_str("the runtime flag AlwaysSendMetadata or HashedNames"),
             Self::ExtensionServer => out.write_str("an extension server"),
             Self::RemoteInfrastructure => out.write_str("the remote infrastructure provider"),
             Self::PatchPolicy(name) => write!(out, "EnvoyPatchPolicy {name}"),

@@ -7,11 +7,10 @@ use std::sync::Arc;
 use memchr::memmem::Finder;
 use prost::encoding::{encode_varint, encoded_len_varint};
 
-use super::guard::{BackendsLabel, guarded_policy};
 use super::items::EarlierItems;
 use super::names::{ClusterNaming, WireNames, route_config_hash};
 use super::shapes::{
-    self, ClusterRole, FieldContent, NAME, Shape, ShapedField, VALUE, content_at, packed_part, shaped_fields, text,
+    self, FieldContent, NAME, Shape, ShapedField, VALUE, content_at, packed_part, shaped_fields, text,
 };
 use crate::cluster::LOAD_ASSIGNMENT;
 use crate::cluster::endpoints::ENDPOINTS;
@@ -23,8 +22,6 @@ use crate::table::hashed_name::NameHash;
 const SPARE_CAPACITY: usize = 1024;
 /// How many changed names are searched for, before it is cheaper to copy everything again.
 const MAX_SEARCHES: usize = 16;
-/// The field number of `LbEndpoint.metadata`.
-const ENDPOINT_METADATA: u32 = 3;
 /// The field number of `JwksAsyncFetch.fast_listener`.
 const FAST_LISTENER: u32 = 1;
 /// The field numbers of `http_health_check.host` and `grpc_health_check.authority`.
@@ -122,12 +119,9 @@ impl<'n> WireRewriter<'n> {
                 shapes::EDS_CONFIG => self.nested(field, |this| {
                     this.named_message(field.content, shapes::SERVICE_NAME, naming.endpoints);
                 }),
-                LOAD_ASSIGNMENT => self.nested(field, |this| this.assignment(field.content, None, naming.guard)),
+                LOAD_ASSIGNMENT => self.nested(field, |this| this.assignment(field.content, None)),
                 shapes::HEALTH_CHECKS if naming.cluster.is_some() => {
                     self.nested(field, |this| this.health_check(field.content, usual_name));
-                }
-                shapes::LOAD_BALANCING_POLICY if naming.guard.is_some() => {
-                    put_field(&mut self.out, field.number, &guarded_policy(field.content));
                 }
                 _ => self.field(field),
             }
@@ -142,7 +136,7 @@ impl<'n> WireRewriter<'n> {
 
     pub(super) fn endpoints(mut self, assignment: &[u8], naming: ClusterNaming) -> Vec<u8> {
         self.out.reserve(assignment.len());
-        self.assignment(assignment, naming.endpoints, naming.guard);
+        self.assignment(assignment, naming.endpoints);
         self.out
     }
 
@@ -159,26 +153,20 @@ impl<'n> WireRewriter<'n> {
         }
     }
 
-    fn assignment(&mut self, assignment: &[u8], hash: Option<NameHash>, guard: Option<BackendsLabel>) {
-        let label = guard.map(BackendsLabel::label);
+    fn assignment(&mut self, assignment: &[u8], hash: Option<NameHash>) {
         for field in shaped_fields(assignment, &[]) {
             match field.number {
                 NAME => self.name(field, hash),
-                ENDPOINTS => self.nested(field, |this| this.locality(field.content, label.as_deref())),
+                ENDPOINTS => self.nested(field, |this| this.locality(field.content)),
                 _ => self.copy(field),
             }
         }
     }
 
-    fn locality(&mut self, locality: &[u8], label: Option<&[u8]>) {
+    fn locality(&mut self, locality: &[u8]) {
         for field in shaped_fields(locality, shapes::LOCALITY) {
-            match (field.number, label) {
-                // Protobuf merges the label with any metadata that the endpoint has.
-                (shapes::LB_ENDPOINTS, Some(label)) => self.nested(field, |this| {
-                    this.out.extend_from_slice(field.content);
-                    put_field(&mut this.out, ENDPOINT_METADATA, label);
-                }),
-                (shapes::LOCALITY_METADATA, _) => self.metadata(field, &[]),
+            match field.number {
+                shapes::LOCALITY_METADATA => self.metadata(field, &[]),
                 _ => self.copy(field),
             }
         }
@@ -246,13 +234,17 @@ impl<'n> WireRewriter<'n> {
             }),
             FieldContent::Any(known) => self.nested(field, |this| this.any(content, packed_part(content, known))),
             FieldContent::Metadata => self.metadata(field, shapes::METADATA),
-            FieldContent::Cluster(role) => self.cluster_reference(field, role),
+            FieldContent::Cluster(_) => {
+                let naming = self.names.clusters.get(text(content));
+                self.name(field, naming.and_then(|naming| naming.cluster));
+            }
             FieldContent::Secret => self.name(field, self.names.secrets.get(text(content)).copied()),
             FieldContent::RouteConfig => {
                 self.route_configs.push((text(content).into(), self.route_config));
                 self.name(field, self.route_config);
             }
             FieldContent::AccessLog
+            | FieldContent::Tracing
             | FieldContent::Endpoints
             | FieldContent::FilterKey
             | FieldContent::Label
@@ -290,21 +282,6 @@ impl<'n> WireRewriter<'n> {
         let others = other_namespaces(field.content);
         if !others.is_empty() {
             self.nested(field, |this| this.message(&others, shape));
-        }
-    }
-
-    fn cluster_reference(&mut self, field: ShapedField<'_>, role: ClusterRole) {
-        let naming = self
-            .names
-            .clusters
-            .get(text(field.content))
-            .copied()
-            .unwrap_or_default();
-        self.name(field, naming.cluster);
-        if let Some(guard) = naming.guard
-            && let ClusterRole::Requests(metadata_match) | ClusterRole::Connections(metadata_match) = role
-        {
-            put_field(&mut self.out, metadata_match, &guard.label());
         }
     }
 

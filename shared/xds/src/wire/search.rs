@@ -126,7 +126,7 @@ struct Patterns {
     xds: Regex,
     /// The same, for the cluster's name.
     nameless_xds: Regex,
-    /// The cluster's name as a command operator, or as an attribute that an extension asks for.
+    /// The cluster's name as a command operator, as an attribute that an extension asks for, or in a gRPC access log.
     cluster_name: Regex,
     route_reader: Regex,
 }
@@ -143,7 +143,7 @@ impl Patterns {
             xds: xds(PLAIN_ATTRIBUTES)?,
             nameless_xds: xds(NAMELESS_ATTRIBUTES)?,
             route_reader: on_bytes(ROUTE_READERS)?,
-            cluster_name: on_bytes(r"UPSTREAM_CLUSTER_RAW|xds\.cluster_name")?,
+            cluster_name: on_bytes(r"UPSTREAM_CLUSTER_RAW|xds\.cluster_name|\.access_loggers\.grpc\.v3\.")?,
         })
     }
 

@@ -4,7 +4,7 @@
 
 use FieldContent::{
     AccessLog, Any, ChoosesCluster, Cluster, ConnectionManager, Endpoints, FilterKey, HttpFilter, Items, KeyFetch,
-    Label, Message, Metadata, Oidc, Proxy, ReadsCluster, RouteConfig, Secret,
+    Label, Message, Metadata, Oidc, Proxy, ReadsCluster, RouteConfig, Secret, Tracing,
 };
 
 use crate::message::decode::{contents, fields};
@@ -30,6 +30,7 @@ pub(super) enum FieldContent {
     /// A `JwksAsyncFetch`.
     KeyFetch,
     AccessLog,
+    Tracing,
     Any(KnownTypes),
     Metadata,
     /// A `ClusterLoadAssignment`.
@@ -53,13 +54,15 @@ pub(super) enum FieldContent {
 /// What a cluster is referred to for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ClusterRole {
-    /// The requests of a route. The message has its `metadata_match` in the field with this number.
-    Requests(u32),
-    /// The connections of a TCP proxy, likewise.
-    Connections(u32),
+    /// The requests of a route.
+    Requests,
+    /// The connections of a TCP proxy.
+    Connections,
     Datagrams,
     /// The calls of a filter, or mirrored requests.
     Calls,
+    /// Calls whose spans are named after the cluster.
+    TracedCalls,
     /// A value in metadata, which is only a reference if it names the backend of an extension.
     ExtensionBackend,
 }
@@ -91,7 +94,7 @@ const NETWORK_FILTERS: KnownTypes = &[
 
 const TCP_PROXY: Shape = &[
     (1, "stat_prefix", Label),
-    (2, "cluster", Cluster(ClusterRole::Connections(9))),
+    (2, "cluster", Cluster(ClusterRole::Connections)),
 ];
 
 const LISTENER_FILTER: Shape = &[(3, "typed_config", Any(UDP_PROXY))];
@@ -115,6 +118,7 @@ pub(super) const CONNECTION_MANAGER: Shape = &[
     (3, "rds", Message(&[(2, "route_config_name", RouteConfig)])),
     (4, "route_config", Message(&[(2, "virtual_hosts", INLINE_HOST)])),
     (HTTP_FILTERS, "http_filters", HttpFilter),
+    (7, "tracing", Tracing),
     (13, "access_log", AccessLog),
 ];
 
@@ -156,11 +160,12 @@ const FILTER_CONFIGS: KnownTypes = &[
 const CALLED_CLUSTER: FieldContent = Cluster(ClusterRole::Calls);
 const GRPC_SERVICE: FieldContent = Message(&[(1, "envoy_grpc", Message(&[(1, "cluster_name", CALLED_CLUSTER)]))]);
 const HTTP_URI: FieldContent = Message(&[(2, "cluster", CALLED_CLUSTER)]);
+const AUTHORIZER_URI: FieldContent = Message(&[(2, "cluster", Cluster(ClusterRole::TracedCalls))]);
 const SDS_SECRET: FieldContent = Message(&[(NAME, "name", Secret)]);
 
 const EXT_AUTH: Shape = &[
     (1, "grpc_service", GRPC_SERVICE),
-    (3, "http_service", Message(&[(1, "server_uri", HTTP_URI)])),
+    (3, "http_service", Message(&[(1, "server_uri", AUTHORIZER_URI)])),
     (13, "stat_prefix", Label),
 ];
 const JWT_PROVIDER: FieldContent = Message(&[(3, "remote_jwks", Message(REMOTE_JWKS))]);
@@ -201,7 +206,7 @@ const ROUTE: Shape = &[
 ];
 
 const ROUTE_ACTION: Shape = &[
-    (1, "cluster", Cluster(ClusterRole::Requests(4))),
+    (1, "cluster", Cluster(ClusterRole::Requests)),
     (2, "cluster_header", ChoosesCluster),
     (3, "weighted_clusters", Message(&[(1, "clusters", CLUSTER_WEIGHT)])),
     (13, "rate_limits", RATE_LIMIT),
@@ -211,7 +216,7 @@ const ROUTE_ACTION: Shape = &[
 ];
 
 const CLUSTER_WEIGHT: FieldContent = Message(&[
-    (NAME, "name", Cluster(ClusterRole::Requests(3))),
+    (NAME, "name", Cluster(ClusterRole::Requests)),
     (10, "typed_per_filter_config", PER_FILTER_CONFIG),
     (12, "cluster_header", ChoosesCluster),
 ]);
@@ -228,7 +233,6 @@ const METADATA_VALUE: FieldContent = Message(&[(3, "string_value", Cluster(Clust
 pub(super) const EDS_CONFIG: u32 = 3;
 pub(super) const HEALTH_CHECKS: u32 = 8;
 pub(super) const STAT_NAME: u32 = 28;
-pub(super) const LOAD_BALANCING_POLICY: u32 = 41;
 /// The field number of `EdsClusterConfig.service_name`.
 pub(super) const SERVICE_NAME: u32 = 2;
 
@@ -236,7 +240,6 @@ pub(super) const CLUSTER: Shape = &[
     (NAME, "name", Label),
     (EDS_CONFIG, "eds_cluster_config", Label),
     (HEALTH_CHECKS, "health_checks", Message(HEALTH_CHECK)),
-    (24, "transport_socket", TRANSPORT_SOCKET),
     (25, "metadata", Metadata),
     (STAT_NAME, "alt_stat_name", Label),
     (33, "load_assignment", Endpoints),
@@ -251,31 +254,7 @@ const HTTP_OPTIONS: KnownTypes = &[(
     Message(&[(5, "auto_config", Label), (6, "http_filters", Message(HTTP_FILTER))]),
 )];
 
-const SOCKET_MATCH: Shape = &[
-    (NAME, "name", Label),
-    (2, "match", Label),
-    (3, "transport_socket", TRANSPORT_SOCKET),
-];
-const TRANSPORT_SOCKET: FieldContent = Message(&[(3, "typed_config", Any(SOCKETS))]);
-const SOCKETS: KnownTypes = &[
-    TLS_SOCKET,
-    (
-        "extensions.transport_sockets.proxy_protocol.v3.ProxyProtocolUpstreamTransport",
-        Message(&[(2, "transport_socket", INNER_SOCKET)]),
-    ),
-    (
-        "extensions.transport_sockets.quic.v3.QuicUpstreamTransport",
-        Message(&[(1, "upstream_tls_context", TLS_CONTEXT)]),
-    ),
-];
-const INNER_SOCKET: FieldContent = Message(&[(3, "typed_config", Any(&[TLS_SOCKET]))]);
-const TLS_SOCKET: (&str, FieldContent) = ("extensions.transport_sockets.tls.v3.UpstreamTlsContext", TLS_CONTEXT);
-const TLS_CONTEXT: FieldContent = Message(&[(1, "common_tls_context", Message(COMMON_TLS))]);
-const COMMON_TLS: Shape = &[(
-    8,
-    "combined_validation_context",
-    Message(&[(2, "validation_context_sds_secret_config", SDS_SECRET)]),
-)];
+const SOCKET_MATCH: Shape = &[(NAME, "name", Label), (2, "match", Label)];
 
 /// Field numbers of `LocalityLbEndpoints`.
 pub(super) const LB_ENDPOINTS: u32 = 2;
@@ -353,9 +332,6 @@ mod tests {
         let name_of = |number| message.get_field(number).map(|field| field.name().to_owned());
         for (number, name, part) in shape {
             assert_eq!(name_of(*number).as_deref(), Some(*name), "{}", message.name());
-            if let Cluster(ClusterRole::Requests(number) | ClusterRole::Connections(number)) = part {
-                assert_eq!(name_of(*number).as_deref(), Some("metadata_match"));
-            }
             if let Some(inner) = message.get_field(*number).unwrap().kind().as_message() {
                 check(*part, inner);
             }

@@ -204,6 +204,10 @@ impl<'n> Walk<'n> {
             Some(FieldContent::Secret) => self.secrets.push(text(content).to_owned()),
             Some(FieldContent::FilterKey) => self.filters.push(xxh3_64(content)),
             Some(FieldContent::ReadsCluster) => self.reads_cluster = true,
+            Some(FieldContent::Tracing) => {
+                self.uses.push(ResourceUse::Tracing);
+                self.unlisted(whole);
+            }
             Some(FieldContent::ChoosesCluster) => self.uses.push(ResourceUse::Prefix(String::new())),
             Some(
                 FieldContent::Items(_)
@@ -253,12 +257,18 @@ impl<'n> Walk<'n> {
 
     fn cluster(&mut self, name: &str, role: ClusterRole) {
         match (role, self.site.kind) {
-            (ClusterRole::Requests(_), _) => self.destinations.push(name.to_owned()),
-            (ClusterRole::Connections(_), _) => self.add(name, NameUse::Connections(self.proxy)),
+            (ClusterRole::Requests, _) => self.destinations.push(name.to_owned()),
+            (ClusterRole::Connections, _) => self.add(name, NameUse::Connections(self.proxy)),
             (ClusterRole::Datagrams, _) => self.add(name, NameUse::Datagrams(self.proxy)),
+            (ClusterRole::TracedCalls, _) => {
+                self.add(name, NameUse::NamedInSpans);
+                self.cluster(name, ClusterRole::Calls);
+            }
             (ClusterRole::Calls, ResourceType::Listener) => self.add(name, NameUse::CalledByListener),
             (ClusterRole::Calls, ResourceType::Route) => {}
-            (ClusterRole::ExtensionBackend, ResourceType::Route) if is_extension_backend(name) => {}
+            (ClusterRole::ExtensionBackend, ResourceType::Route) if is_extension_backend(name) => {
+                self.add(name, NameUse::NamedInSpans)
+            }
             // This includes what a cluster refers to, so that the name of one cluster never depends on that of another.
             (ClusterRole::Calls | ClusterRole::ExtensionBackend, _) => self.mention(name),
         }

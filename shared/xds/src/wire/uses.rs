@@ -25,6 +25,8 @@ pub(super) enum ResourceUse {
     ReadingFilter(u64, NameUse),
     /// An extension may call any cluster whose name begins like this.
     Prefix(String),
+    /// A connection manager reports spans.
+    Tracing,
 }
 
 /// How one name is used.
@@ -38,6 +40,8 @@ pub(super) enum NameUse {
     BehindFilter(u64),
     /// An HTTP filter of a listener calls the cluster.
     CalledByListener,
+    /// A filter sends HTTP requests to the cluster. Envoy names their spans after it.
+    NamedInSpans,
     /// The filter chain with this hash forwards connections to the cluster.
     Connections(u64),
     /// The listener filter with this hash forwards datagrams to the cluster.
@@ -84,6 +88,11 @@ impl ResourceUses {
     /// Whether something reads `name`.
     pub(super) fn is_read(&self, name: &str) -> bool {
         self.has_reader(name, NameUse::Read)
+    }
+
+    /// Whether spans are named after the cluster `name`.
+    pub(super) fn is_traced(&self, name: &str) -> bool {
+        self.0.contains_key(&ResourceUse::Tracing) && self.of(name).any(|how| how == NameUse::NamedInSpans)
     }
 
     /// Whether `name` has this `reading` use, itself or through a filter of its routes.

@@ -40,10 +40,6 @@ const VALIDATING_FILES: &[(&str, &str)] = &[
         "a validated resource only loses its metadata, which no rule requires",
     ),
     (
-        "shared/xds/src/filter_slots/credential_injector.rs",
-        "a validated cluster gets a filter that was validated in its listener",
-    ),
-    (
         "shared/xds/src/filter_slots/listeners.rs",
         "a validated listener gets slots and standing settings, and loses filters",
     ),

@@ -6,6 +6,7 @@ use gateway_pipeline_tests::pipeline::Pipeline;
 use gateway_pipeline_tests::wire;
 use gateway_xds::table::ResourceType::{Cluster, Endpoints, Listener, Route, Secret};
 use gateway_xds::table::{ResourceType, XdsResources};
+use gateway_xds::{HASH_MARK, with_plain_names};
 
 const RULE: &str = "httproute/shop/web/rule/0";
 const OTHER_RULE: &str = "httproute/shop/other/rule/0";
@@ -93,19 +94,111 @@ fn cluster_is_renamed_for_other_backends_or_settings_but_not_for_endpoints_or_we
 }
 
 #[test]
-fn injected_credential_is_renamed_with_its_content_and_so_is_its_user() {
+fn injected_credential_is_renamed_for_another_backend_but_not_for_a_rotation_or_endpoints() {
     let filter = route_filter("key", "credentialInjection: {credential: {valueRef: {name: key}}}");
-    let of_rule = web("cart", &filter_ref("key"));
-    let of_backend = web(&format!("cart, filters: [{}]", filter_ref("key")), "");
+    let of_rule: fn(&str) -> String = |backend| web(backend, &filter_ref("key"));
+    let of_backend: fn(&str) -> String = |backend| web(&format!("{backend}, filters: [{}]", filter_ref("key")), "");
     for (route, user, prefix) in [(of_rule, Route, ""), (of_backend, Cluster, RULE)] {
         let mut fleet = Fleet::new();
-        let [old, new] = ["old", "new"].map(|value| {
+        let mut sent = |backend, value, endpoints: &[(&str, u16)]| {
             let head = "apiVersion: v1\nkind: Secret\nmetadata: {name: key, namespace: shop}";
-            fleet.sent(&[&route, &filter, &format!("{head}\nstringData: {{credential: {value}}}")])
-        });
-        assert_ne!(name(&old, Secret, "credential"), name(&new, Secret, "credential"));
-        assert_ne!(name(&old, user, prefix), name(&new, user, prefix));
+            let key = format!("{head}\nstringData: {{credential: {value}}}");
+            fleet.sent(&[&route(backend), &filter, &key, &service("shop", "stock", endpoints)])
+        };
+        let endpoints = [("10.0.0.2", 80)];
+        let first = sent("stock", "old", &endpoints);
+        let rotated = sent("stock", "new", &endpoints);
+        assert_ne!(rotated.of(Secret), first.of(Secret));
+        for kind in [Listener, Route, Cluster] {
+            assert_eq!(rotated.of(kind), first.of(kind));
+        }
+        assert_eq!(sent("stock", "new", &[]).of(Listener), first.of(Listener));
+
+        let moved = sent("cart", "new", &endpoints);
+        assert_ne!(name(&moved, Secret, "credential"), name(&first, Secret, "credential"));
+        assert_ne!(name(&moved, user, prefix), name(&first, user, prefix));
     }
+}
+
+#[test]
+fn renewed_ca_of_a_backend_or_a_processor_changes_only_its_secret() {
+    let tls = "apiVersion: gateway.networking.k8s.io/v1\nkind: BackendTLSPolicy\nmetadata: {name: cart, namespace: shop}\n\
+        spec: {targetRefs: [{group: '', kind: Service, name: cart}], \
+        validation: {hostname: cart.org, caCertificateRefs: [{group: '', kind: Secret, name: ca}]}}";
+    let processor = policy(
+        "EnvoyExtensionPolicy",
+        "HTTPRoute",
+        "extProc: [{backendRefs: [{name: cart, port: 80}]}]",
+    );
+    let mut fleet = Fleet::new();
+    let [old, new] = [(); 2].map(|()| {
+        let ca = secret("shop", "ca", &TestCa::new().certificate("cart.org"));
+        let ca = ca.replace("tls.crt", "ca.crt").replace("kubernetes.io/tls", "Opaque");
+        fleet.sent(&[&web("cart", ""), tls, &processor, &ca])
+    });
+    assert_ne!(new.of(Secret), old.of(Secret));
+    for kind in [Listener, Route, Cluster, Endpoints] {
+        assert_eq!(new.of(kind), old.of(kind));
+    }
+}
+
+#[test]
+fn telemetry_keeps_the_usual_names_of_the_clusters_that_it_would_show() {
+    let parameters = "parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: edge}";
+    let gateway = GATEWAY.replace(
+        "  listeners:",
+        &format!("  infrastructure: {{{parameters}}}\n  listeners:"),
+    );
+    let collector = service("infra", "collector", &[("10.0.0.9", 80)]);
+    let to_collector = "backendRefs: [{name: collector, port: 80}]";
+    let authorizer = policy(
+        "SecurityPolicy",
+        "HTTPRoute",
+        "extAuth: {http: {backendRefs: [{name: cart, port: 80}]}}",
+    );
+    let tracing = format!("tracing: {{provider: {{type: OpenTelemetry, {to_collector}}}}}");
+    let log = format!("accessLog: {{settings: [{{sinks: [{{type: ALS, als: {{type: HTTP, {to_collector}}}}}]}}]}}");
+    let cases: [(&str, &[&str], bool); 3] = [
+        (&tracing, &[], true),
+        (&log, &[OTHER_RULE, RULE], false),
+        ("", &[], false),
+    ];
+    let mut fleet = Fleet::new();
+    for (telemetry, rules, is_authorizer_kept) in cases {
+        let head =
+            "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyProxy\nmetadata: {name: edge, namespace: infra}";
+        let proxy = format!("{head}\nspec: {{telemetry: {{{telemetry}}}}}");
+        let sent = fleet.sent(&[&gateway, &proxy, &collector, &web("cart", ""), &authorizer]);
+        assert_eq!(wire::clusters_with_usual_names(&sent), rules, "{telemetry}");
+        assert_eq!(
+            !name(&sent, Cluster, "securitypolicy").contains(HASH_MARK),
+            is_authorizer_kept,
+            "{telemetry}"
+        );
+    }
+}
+
+#[test]
+fn disabled_hashes_leave_only_those_of_slots_and_without_slots_the_wire_is_the_table() {
+    let filter = route_filter("key", "credentialInjection: {credential: {valueRef: {name: key}}}");
+    let key = "apiVersion: v1\nkind: Secret\nmetadata: {name: key, namespace: shop}\nstringData: {credential: a}";
+    let cart = service("shop", "cart", &[("10.0.0.1", 80)]);
+    let documents = [GATEWAY, &web("cart", &filter_ref("key")), &filter, key, &cart];
+
+    let with_slots = Pipeline::with_config("runtimeFlags: {disabled: [HashedNames]}", &documents);
+    let snapshot = &with_slots.output().snapshots["infra/edge"];
+    assert!(snapshot.wire.slot_inputs().is_some());
+    for kind in [Cluster, Endpoints, Secret] {
+        assert!(!snapshot.wire.of(kind).is_empty());
+        assert_eq!(snapshot.wire.of(kind), snapshot.table.of(kind));
+    }
+
+    let plain = Pipeline::with_config("runtimeFlags: {disabled: [HashedNames, FilterSlots]}", &documents);
+    let snapshot = &plain.output().snapshots["infra/edge"];
+    for kind in ResourceType::ALL {
+        assert_eq!(snapshot.wire.of(kind), with_plain_names(&snapshot.table).of(kind));
+    }
+    assert!(!name(&snapshot.wire, Route, "").contains('~'));
 }
 
 #[test]
@@ -267,7 +360,7 @@ fn reader_keeps_the_usual_names_of_only_the_clusters_that_it_can_read() {
     let mut fleet = Fleet::new();
     for (reader, expected) in cases {
         assert_eq!(
-            wire::guarded_clusters(&fleet.sent(&[&web("cart", ""), &reader])),
+            wire::clusters_with_usual_names(&fleet.sent(&[&web("cart", ""), &reader])),
             expected,
             "{reader}"
         );
@@ -296,6 +389,9 @@ fn patch_addresses_a_cluster_by_its_usual_name_and_may_refer_to_it_anywhere() {
         format!("cluster_type: {{name: aggregate, typed_config: {{{aggregate}, clusters: [{RULE}]}}}}"),
     ] {
         let added = patch("mine", &format!("path: '', value: {{name: mine, {fields}}}"));
-        assert_eq!(wire::guarded_clusters(&fleet.sent(&[&web("cart", ""), &added])), [RULE]);
+        assert_eq!(
+            wire::clusters_with_usual_names(&fleet.sent(&[&web("cart", ""), &added])),
+            [RULE]
+        );
     }
 }

@@ -43,12 +43,12 @@ fn golden_cases_lose_nothing_but_metadata_on_the_wire() {
         for snapshot in translate(&case).snapshots.values() {
             let wrong = wire::violations(&snapshot.table, &snapshot.wire, &snapshot.metadata_readers);
             assert_eq!(wrong, [] as [&str; 0], "{}", case.display());
-            // Of the readers of names, the cases only have logs of health checks.
-            let guarded = wire::guarded_clusters(&snapshot.wire);
+            // Of the readers of names, the cases only have logs of health checks and gRPC access logs.
+            let unhashed = wire::clusters_with_usual_names(&snapshot.wire);
             let manifests = fs::read_to_string(case.join("in.yaml")).expect("a case has manifests");
             assert!(
-                guarded.is_empty() || manifests.contains("healthCheckLog"),
-                "{}: {guarded:?}",
+                unhashed.is_empty() || manifests.contains("healthCheckLog") || manifests.contains("type: ALS"),
+                "{}: {unhashed:?}",
                 case.display()
             );
             stripped += usize::from(snapshot.metadata_readers.is_empty());
