@@ -3,9 +3,8 @@
 import enum
 from collections.abc import Callable
 
+from edits import injection
 from edits.edit import Edit, Version
-from gateway_testing.agent import Profile
-from gateway_testing.data import Json
 
 
 class Limit(enum.Enum):
@@ -17,7 +16,7 @@ class Limit(enum.Enum):
     WASM = "Wasm"
     DYNAMIC_MODULE = "a dynamic module"
     GEOLOCATION = "a geolocation rule"
-    SHARED_CREDENTIAL = "a rule's injected credential with a shared cluster"
+    CREDENTIAL = "the filter or the backends of a credential that a rule injects"
 
 
 def _listener(version: Version) -> object:
@@ -34,38 +33,7 @@ def _geolocation_rules(version: Version) -> object:
     return [rule for rule in rules if "clientIPGeoLocations" in rule.get("principal", {})]
 
 
-def _credentials(version: Version, rule: Json) -> list[object]:
-    """The rule's filters that inject a credential, each with its Secret if that belongs to the edit."""
-    names = [each["extensionRef"]["name"] for each in rule.get("filters", []) if "extensionRef" in each]
-    filters, secrets = version.specs("HTTPRouteFilter"), version.named("Secret")
-    return [
-        (name, injection, secrets.get(injection["credential"]["valueRef"]["name"]))
-        for name in names
-        if (injection := filters[name].get("credentialInjection"))
-    ]
-
-
-def _traffic_policies(version: Version, rule: Json) -> list[Json]:
-    """The settings of the policies that can apply to the rule. They can start or end the sharing of its cluster."""
-    return [
-        {field: value for field, value in spec.items() if field != "targetRefs"}
-        for spec in version.specs("BackendTrafficPolicy").values()
-        if any(target.get("sectionName") in (None, rule.get("name")) for target in spec.get("targetRefs", [{}]))
-    ]
-
-
-def _shared_credentials(version: Version) -> object:
-    """Only a rule with one backend, which has no filters, can share a cluster."""
-    found = []
-    for route in [*version.specs("HTTPRoute").values(), *version.specs("GRPCRoute").values()]:
-        for rule in route["rules"]:
-            backends = rule.get("backendRefs", [])
-            if len(backends) == 1 and not backends[0].get("filters") and (injected := _credentials(version, rule)):
-                found.append((injected, _traffic_policies(version, rule)))
-    return found
-
-
-def of_edit(edit: Edit, profile: Profile, slots: bool, upgrade: bool) -> Limit | None:
+def of_edit(edit: Edit, slots: bool, upgrade: bool) -> Limit | None:
     """The first limit that applies. A feature that is the same in all versions allows no drain."""
 
     def changes(part: Callable[[Version], object]) -> bool:
@@ -78,6 +46,6 @@ def of_edit(edit: Edit, profile: Profile, slots: bool, upgrade: bool) -> Limit |
         Limit.WASM: changes(lambda version: _extensions(version, "wasm")),
         Limit.DYNAMIC_MODULE: changes(lambda version: _extensions(version, "dynamicModule")),
         Limit.GEOLOCATION: changes(_geolocation_rules),
-        Limit.SHARED_CREDENTIAL: profile is Profile.LEAN and changes(_shared_credentials),
+        Limit.CREDENTIAL: changes(injection.in_listener),
     }
     return next((limit for limit in Limit if applies[limit]), None)

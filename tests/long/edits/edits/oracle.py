@@ -4,6 +4,7 @@ import re
 from collections import Counter
 from dataclasses import dataclass, field
 
+from edits import injection
 from edits.edit import STEPS, Edit, Probe, Version
 from edits.model import MIRRORS
 from edits.traffic import Exchange, Sender
@@ -35,6 +36,15 @@ class Outcome:
         """A retry picks its backend anew, so an earlier attempt may equal that of any known outcome."""
         attempts = {attempt for each in known for attempt in each.attempts}
         return any(each.facts == self.facts for each in known) and attempts.issuperset(self.attempts)
+
+    def before_rotations(self, rotations: dict[str, str]) -> "Outcome":
+        """The outcome with the first value of each credential that is replaced in place."""
+
+        def restored(facts: Facts) -> Facts:
+            pairs = (fact.partition("=") for fact in facts)
+            return frozenset(name + sign + rotations.get(value, value) for name, sign, value in pairs)
+
+        return Outcome(restored(self.facts), tuple(map(restored, self.attempts)))
 
 
 @dataclass
@@ -115,14 +125,24 @@ def _at_rest(edit: Edit, index: int, exchanges: list[Exchange], verdict: Verdict
     return known
 
 
+def _is_outcome_of(outcome: Outcome, version: set[Outcome], rotations: dict[str, str]) -> bool:
+    if not rotations:
+        return outcome.is_among(version)
+    return outcome.before_rotations(rotations).is_among({each.before_rotations(rotations) for each in version})
+
+
 def _judge_probe(edit: Edit, index: int, exchanges: list[Exchange], verdict: Verdict) -> None:
     known = _at_rest(edit, index, exchanges, verdict)
     verdict.visible |= len({frozenset(each.facts for each in outcomes) for outcomes in known.values()}) > 1
     wrong: dict[Outcome, list[Exchange]] = {}
+    rotations = injection.rotations(edit)
     for exchange in exchanges:
         outcome = outcome_of(exchange)
         verdict.requests[exchange.sender.value] += 1
-        if not any(outcome.is_among(known[edit.first_step(step)]) for step in exchange.steps):
+        current = [known[edit.first_step(step)] for step in exchange.steps]
+        # During a change, a backend may get its own old or new credential with either version.
+        in_place = {} if exchange.sender is Sender.AT_REST else rotations
+        if not any(_is_outcome_of(outcome, version, in_place) for version in current):
             verdict.requests["with a third outcome"] += 1
             wrong.setdefault(outcome, []).append(exchange)
     for outcome, (first, *more) in wrong.items():

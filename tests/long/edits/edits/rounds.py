@@ -146,7 +146,7 @@ class _Round:
             verdict = self.result.verdicts[number] = oracle.judge(self.edits[number], [each.exchanges for each in own])
             verdict.requests["not judged, after the end of a drain or GOAWAY"] = sum(each.ended for each in own)
         for number, neighbor in self.neighbors.items():
-            limit = limits.of_edit(self.edits[number], self.plan.profile, self.plan.slots, self.plan.upgrades)
+            limit = limits.of_edit(self.edits[number], self.plan.slots, self.plan.upgrades)
             self.result.drains[number] = DrainVerdict(neighbor.experience, limit)
 
     async def _start(self) -> None:
