@@ -35,6 +35,16 @@ async def _get(folder: Path, path: str) -> Message:
         return await http1.exchange(stream, request("envoy", path))
 
 
+async def of_each_envoy(folder: Path, path: str) -> list[str]:
+    """The response of each Envoy. One that is starting or stopping has none."""
+    texts = []
+    for address in sorted(folder.glob("state/fleets/*/*/admin.sock")):
+        with contextlib.suppress(EOFError, OSError):
+            with contextlib.closing(Stream(*await asyncio.open_unix_connection(address))) as stream:
+                texts.append((await http1.exchange(stream, request("envoy", path))).body.decode())
+    return texts
+
+
 async def _lines(folder: Path, path: str) -> list[str]:
     return (await _get(folder, path)).body.decode().splitlines()
 

@@ -6,14 +6,14 @@ import functools
 import socket
 import ssl
 from collections import defaultdict
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 from typing import Any
 
 from aioquic.quic.configuration import QuicConfiguration
 
 from gateway_testing.mocks import services
-from gateway_testing.net import http1, http2, http3, protobuf
+from gateway_testing.net import http1, http2, http3, protobuf, websocket
 from gateway_testing.net.message import Message, joined, response
 from gateway_testing.net.server import accepting, start
 from gateway_testing.net.stream import Stream
@@ -21,6 +21,10 @@ from gateway_testing.net.stream import Stream
 BACKENDS = ("main", "second", "standby", "mirror")
 SERVICES = ("helper", "judge")
 PROXY_V2 = b"\r\n\r\n"
+ECHO_REQUEST = f"GET {services.ECHO_PATH} ".encode()
+
+# Gets the server, the connection, the request, and its body or one message of its gRPC stream.
+OnCall = Callable[[str, dict[str, Any], Message, bytes], None]
 
 
 class Servers:
@@ -31,6 +35,7 @@ class Servers:
         self.variables: dict[str, str | int] = {}
         self.replies: dict[str, dict[str, Any]] = {}
         self.received: defaultdict[str, list[dict[str, Any]]] = defaultdict(list)
+        self.on_call: OnCall = lambda *_: None
         self._server_names: dict[object, str | None] = {}
         self._tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=certificates / "ca.pem")
         self._tls.load_cert_chain(certificates / "backend.pem")
@@ -60,11 +65,13 @@ class Servers:
         connection = await self._open(stream)
         handler = functools.partial(self._respond, server, connection)
         if await stream.peek(4) == b"PING":
-            self.received[(await stream.exactly(11))[5:].decode()].append({"server": server, "method": "PING"})
+            self.received[(await stream.some())[5:].decode()].append({"server": server, "method": "PING"})
             stream.write(b"PONG")
             await stream.some()
         elif await stream.peek(4) == b"PRI ":
-            await http2.serve(stream, handler, services.STREAMING)
+            await http2.serve(stream, handler, services.STREAMING, functools.partial(self.on_call, server, connection))
+        elif await stream.peek(len(ECHO_REQUEST)) == ECHO_REQUEST:
+            await _echo(stream)
         else:
             await http1.serve(stream, handler)
 
@@ -84,6 +91,7 @@ class Servers:
 
     async def _respond(self, server: str, connection: dict[str, Any], request: Message) -> Message:
         if server in SERVICES:
+            self.on_call(server, connection, request, request.body)
             await asyncio.sleep(self._service_seconds)
             return services.respond(server, request)
         path, key = request.get(":path"), request.get("x-probe")
@@ -105,6 +113,13 @@ class Servers:
         if server != script.get("server", server) or attempt > script.get("times", attempt):
             script = {}
         return await _scripted(request, script)
+
+
+async def _echo(stream: Stream) -> None:
+    await http1.read_request(stream)
+    http1.write_response(stream, response(101, websocket.RESPONSE_HEADERS))
+    while True:
+        stream.write(websocket.server_frame(await websocket.read(stream)))
 
 
 async def _scripted(request: Message, script: dict[str, Any]) -> Message:

@@ -1,15 +1,23 @@
-"""What Envoy and the agent call: authorizers, an external processor, an OIDC provider and a Wasm download."""
+"""What Envoy and the agent call: authorizers, a processor, collectors, an OIDC provider and a Wasm download."""
 
 import base64
 import functools
 import hashlib
 import json
+from collections.abc import Callable
 
 import wasmtime
 
 from gateway_testing.mocks import credentials
 from gateway_testing.net.message import Message, response
 from gateway_testing.net.protobuf import field, fields, frame, integer
+
+PROCESSOR_PATH = "/envoy.service.ext_proc.v3.ExternalProcessor/Process"
+ACCESS_LOG_PATH = "/envoy.service.accesslog.v3.AccessLogService/StreamAccessLogs"
+LOGS_PATH = "/opentelemetry.proto.collector.logs.v1.LogsService/Export"
+SPANS_PATH = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
+# Each message of a WebSocket or a gRPC stream with this path comes back.
+ECHO_PATH = "/echo.Echo/Stream"
 
 
 @functools.cache
@@ -60,7 +68,11 @@ def _process(message: bytes) -> bytes:
     return field(phase - 1, mutation if phase <= 3 else b"")
 
 
-STREAMING = {"/envoy.service.ext_proc.v3.ExternalProcessor/Process": _process}
+STREAMING: dict[str, Callable[[bytes], bytes]] = {
+    PROCESSOR_PATH: _process,
+    ACCESS_LOG_PATH: lambda _: b"",
+    ECHO_PATH: lambda message: message,
+}
 
 
 def respond(server: str, request: Message) -> Message:
@@ -73,6 +85,8 @@ def respond(server: str, request: Message) -> Message:
     if path.startswith("/check"):
         allowed = any(value == password for _, value in request.headers)
         return response(200, {} if request.get("x-anonymous") else {user: "ann"}) if allowed else response(403)
+    if path in (LOGS_PATH, SPANS_PATH):
+        return grpc_response(b"")
     if path == "/token":
         tokens = {"access_token": "access", "id_token": credentials.token(), "expires_in": 3600}
         return response(200, {"content-type": "application/json"}, json.dumps(tokens).encode())

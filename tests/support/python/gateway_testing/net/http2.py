@@ -141,8 +141,16 @@ class Client:
                         self._complete.setdefault(event.stream_id, isinstance(event, events.StreamEnded))
 
 
-async def serve(stream: Stream, handler: Handler, streaming: Mapping[str, Callable[[bytes], bytes]]) -> None:
-    """Responds to requests until the connection closes. `streaming` has the gRPC methods that answer each message."""
+async def serve(
+    stream: Stream,
+    handler: Handler,
+    streaming: Mapping[str, Callable[[bytes], bytes]],
+    on_message: Callable[[Message, bytes], None] | None = None,
+) -> None:
+    """Responds to requests until the connection closes.
+
+    `streaming` has the gRPC methods that answer each message. `on_message` gets each of those with its request.
+    """
     peer = _Peer(stream, client=False)
     tasks: list[asyncio.Task[None]] = []
 
@@ -161,6 +169,8 @@ async def serve(stream: Stream, handler: Handler, streaming: Mapping[str, Callab
         elif isinstance(event, events.DataReceived):
             messages, request.body = protobuf.unframe(request.body)
             for message in messages:
+                if on_message:
+                    on_message(request, message)
                 peer.h2.send_data(event.stream_id, protobuf.frame(method(message)))
         else:
             peer.h2.send_headers(event.stream_id, [("grpc-status", "0")], end_stream=True)

@@ -2,6 +2,9 @@
 
 from collections.abc import Iterator
 
+# The number of bytes of a value, by its wire type.
+FIXED_WIDTHS = {1: 8, 5: 4}
+
 
 def _varint(number: int) -> bytes:
     return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + _varint(number >> 7)
@@ -28,10 +31,13 @@ def integer(number: int, value: int) -> bytes:
 
 
 def fields(message: bytes) -> Iterator[tuple[int, bytes]]:
-    """The string, bytes and message fields of a message that has no fixed-width fields."""
+    """The string, bytes and message fields of a message."""
     at = 0
     while at < len(message):
         tag, at = _read_varint(message, at)
+        if tag & 7 in FIXED_WIDTHS:
+            at += FIXED_WIDTHS[tag & 7]
+            continue
         size, at = _read_varint(message, at)
         if tag & 7 == 2:
             yield tag >> 3, message[at : at + size]

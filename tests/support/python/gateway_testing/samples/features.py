@@ -48,8 +48,8 @@ class Feature:
     listener: bool = False
 
 
-def read(name: str) -> Json:
-    """A file of catalog/. Keys that start with a dot only hold YAML anchors."""
+def read(name: str | Path) -> Json:
+    """A file of catalog/, or an absolute path. Keys that start with a dot only hold YAML anchors."""
     entries = yaml.load((FOLDER / name).read_text(), getattr(yaml, "CSafeLoader", yaml.SafeLoader))
     return {key: value for key, value in entries.items() if not key.startswith(".")}
 
@@ -72,14 +72,19 @@ def _feature(name: str, entry: dict[str, Any], setups: Json) -> Feature:
     )
 
 
+def of_file(file: Path) -> dict[str, Feature]:
+    """The features of a file in the catalog's format."""
+    setups = read("common/setups.yaml")
+    return {name: _feature(name, entry, setups) for name, entry in read(file).items()}
+
+
 @functools.cache
 def load() -> dict[str, Feature]:
     """All features, in the order of their names."""
-    setups = read("common/setups.yaml")
     features: dict[str, Feature] = {}
     for file in FOLDER.glob("*.yaml"):
-        for name, entry in read(file.name).items():
+        for name, feature in of_file(file).items():
             if name in features:
                 raise ValueError(f"two features are named {name}")
-            features[name] = _feature(name, entry, setups)
+            features[name] = feature
     return dict(sorted(features.items()))

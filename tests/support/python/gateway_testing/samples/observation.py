@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 import time
+from collections.abc import Iterator
 
 from gateway_testing import client
 from gateway_testing.client import Client
@@ -44,10 +45,12 @@ def _at_servers(servers: Servers, key: str, backend: str) -> Json:
     }
 
 
-async def observe(step: Step, request: Json, expect: Json, sender: Client, servers: Servers, backend: str) -> Json:
+async def observe(
+    step: Step, request: Json, expect: Json, sender: Client, servers: Servers, backend: str, keys: Iterator[str] = _keys
+) -> Json:
     """What the client and the servers saw. Waits for mirrored requests and health checks, if any are expected."""
     for _ in range(step.tries):
-        key = next(_keys)
+        key = next(keys)
         servers.replies[key] = step.reply
         for _ in range(step.repeat):
             response = await sender.send(request, key)

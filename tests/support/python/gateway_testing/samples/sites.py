@@ -43,17 +43,18 @@ def objects(site: Site) -> Iterator[Json]:
     yield from sample.get("objects", [])
 
 
-def _listener(site: Site, port: int) -> Json:
-    listener = {"name": site.letter, "hostname": f"{site.letter}.example.com", "port": port, "protocol": "HTTP"}
+def listener(site: Site, port: int) -> Json:
+    """The listener of a site, which is named after its letter."""
+    plain = {"name": site.letter, "hostname": f"{site.letter}.example.com", "port": port, "protocol": "HTTP"}
     if not site.needs["tls"]:
-        return listener
-    return listener | {"protocol": "HTTPS", "tls": {"mode": "Terminate", "certificateRefs": [{"name": site.letter}]}}
+        return plain
+    return plain | {"protocol": "HTTPS", "tls": {"mode": "Terminate", "certificateRefs": [{"name": site.letter}]}}
 
 
 def objects_of_case(case: Case, gateway: str, port: int, values: Variables) -> list[Json]:
     """The objects of a case, whose names all start with the Gateway's."""
     sites = case.sites()
-    listeners = [_listener(site, port) for site in (sites[::-1] if case.second_order else sites)]
+    listeners = [listener(site, port) for site in (sites[::-1] if case.second_order else sites)]
     spec = {"gatewayClassName": "pairs", "listeners": listeners, **sites[0].sample.get("Gateway", {})}
     result = [substitute({"kind": "Gateway", "name": gateway, "spec": spec}, {"PORT": port})]
     for site in sites:
