@@ -29,6 +29,7 @@ each_step() {
   "$1" traffic     test         "feature pairs"           make feature-pairs
   "$1" traffic     test         "protections"             make protections
   "$1" traffic     test         "edits"                   make edits-sample
+  "$1" traffic     test         "wire"                    make wire-sample
   "$1" traffic     test         "ingress-nginx"           make ingress-nginx
 
   "$1" validation  test         "values"                  make values VALUES="--count 200"
