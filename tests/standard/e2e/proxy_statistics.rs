@@ -71,6 +71,13 @@ async fn series_after_traffic(program: &Path, bootstrap_text: &str) -> BTreeSet<
         .collect()
 }
 
+/// Removes the series of route configurations, and returns their number.
+fn remove_route_series(series: &mut BTreeSet<String>) -> usize {
+    let count = series.len();
+    series.retain(|series| !series.starts_with("envoy_http_rds_"));
+    count - series.len()
+}
+
 test_on_both_envoys!(the_tuned_bootstrap_has_the_series_of_the_rendered_one);
 async fn the_tuned_bootstrap_has_the_series_of_the_rendered_one(program: &Path) {
     let authority = TestCa::new();
@@ -111,8 +118,11 @@ async fn the_tuned_bootstrap_has_the_series_of_the_rendered_one(program: &Path) 
             zone: zone.map(str::to_owned),
             ..BootstrapOptions::standalone("127.0.0.1", fixture.agent.xds().port())
         };
-        let rendered = series_after_traffic(program, &to_yaml(&bootstrap(&options))).await;
-        let tuned = series_after_traffic(program, &tuned_bootstrap(&options)).await;
+        let mut rendered = series_after_traffic(program, &to_yaml(&bootstrap(&options))).await;
+        let mut tuned = series_after_traffic(program, &tuned_bootstrap(&options)).await;
+        rendered.retain(|series| !series.contains("_http_filter_slot_") && !series.contains("preload"));
+        // The series of route configurations get other names and labels, but none is lost.
+        assert_eq!(remove_route_series(&mut rendered), remove_route_series(&mut tuned));
         let different: Vec<&String> = rendered.symmetric_difference(&tuned).collect();
         assert!(different.is_empty(), "zone {zone:?}: {different:#?}");
 
@@ -197,6 +207,53 @@ async fn a_default_proxy_skips_the_field_search_and_keeps_running_when_a_policy_
         host_admin::process_id(&host.state()).await.expect("Envoy runs"),
         process
     );
+    expect_no_new_metric_name_after_a_listener_edit(&host).await;
+}
+
+async fn expect_no_new_metric_name_after_a_listener_edit(host: &StandaloneAgent) {
+    let route_series = |text: &str| -> BTreeSet<String> {
+        let lines = text
+            .lines()
+            .filter(|line| line.starts_with("envoy_http_rds_update_success{"));
+        lines
+            .filter_map(|line| Some(line.rsplit_once(' ')?.0.to_owned()))
+            .collect()
+    };
+    // Envoy creates some statistics of clusters at their first use.
+    let names = |text: &str| -> BTreeSet<String> {
+        let types = text.lines().filter_map(|line| line.strip_prefix("# TYPE "));
+        types
+            .filter(|name| !name.starts_with("envoy_cluster_"))
+            .map(str::to_owned)
+            .collect()
+    };
+
+    let before = admin_text(host, "/stats/prometheus").await;
+    let client_settings = "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: ClientTrafficPolicy
+metadata: {name: edge, namespace: infra}
+spec: {targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}], path: {disableMergeSlashes: true}}";
+    host.write("clients.yaml", &[client_settings]);
+    let after = wait::until("the series of another route configuration", async || {
+        let text = admin_text(host, "/stats/prometheus").await;
+        let series = route_series(&text);
+        if series.is_subset(&route_series(&before)) {
+            Err(series)
+        } else {
+            Ok(text)
+        }
+    })
+    .await;
+
+    let new_names: Vec<String> = names(&after).difference(&names(&before)).cloned().collect();
+    assert!(new_names.is_empty(), "{new_names:#?}");
+    for series in route_series(&after) {
+        assert!(
+            series.contains("envoy_rds_route_config=\"infra/edge/http\""),
+            "{series}"
+        );
+    }
+    assert!(!after.contains("slot_"), "{after}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

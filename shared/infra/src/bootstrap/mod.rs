@@ -8,6 +8,7 @@ mod edit;
 pub mod lean;
 pub mod log_layer;
 mod merge;
+mod metric_names;
 mod metrics;
 pub(super) mod oidc;
 pub(super) mod options;

@@ -1,4 +1,4 @@
-//! The settings that make a proxy cheaper and change none of its series.
+//! The settings that make a proxy cheaper, and keep the names of its metrics the same across edits.
 //!
 //! The agent adds them to what was rendered. They depend only on the installation, the EnvoyProxy and Envoy's version,
 //! so no policy, Route or Service restarts a proxy.
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::edit::{Fields, editable, field, message, remove_tags, set_default};
 use super::metrics::zone_tags;
-use super::to_yaml;
+use super::{metric_names, to_yaml};
 
 /// Skips Envoy's search for unknown and deprecated fields in xDS resources. Envoy still validates their values.
 pub const SKIP_FIELD_SEARCH: &str = "--ignore-unknown-dynamic-fields";
@@ -76,8 +76,10 @@ impl ProxyTuning {
             if !has_zone {
                 remove_tags(stats, &zone_tags());
             }
-            // An Envoy that doesn't know `bins` would not start.
-            if self.envoy.is_some_and(|version| version >= EnvoyVersion::OLDEST) {
+            // An Envoy that doesn't know a field would not start.
+            let has_new_fields = self.envoy.is_some_and(|version| version >= EnvoyVersion::OLDEST);
+            metric_names::keep_stable(stats, has_new_fields);
+            if has_new_fields {
                 let settings = json!([{ "match": { "prefix": "cluster." }, "bins": INITIAL_BINS }]);
                 set_default(stats, "histogram_bucket_settings", settings);
             }
@@ -130,11 +132,10 @@ mod tests {
         json!({"bootstrap": {"type": "Merge", "value": text}})
     }
 
-    fn tag_count(document: Option<Value>) -> usize {
-        document.unwrap()["stats_config"]["stats_tags"]
-            .as_array()
-            .unwrap()
-            .len()
+    fn zone_tag_count(document: Option<Value>) -> usize {
+        let document = document.unwrap();
+        let tags = document["stats_config"]["stats_tags"].as_array().unwrap();
+        tags.iter().filter(|tag| zone_tags().contains(tag)).count()
     }
 
     fn skips(file: &Value, envoy: Option<EnvoyVersion>, spec: Value) -> bool {
@@ -156,15 +157,15 @@ mod tests {
 
     #[test]
     fn zone_tags_are_removed_only_from_a_proxy_without_a_zone() {
-        assert_eq!(tag_count(standalone(json!({}))), 2);
+        assert_eq!(zone_tag_count(standalone(json!({}))), 0);
         let in_pod = BootstrapOptions::in_container("agent", "infra/edge");
-        assert_eq!(tag_count(tuned(&in_pod, CURRENT, json!({}))), 4);
+        assert_eq!(zone_tag_count(tuned(&in_pod, CURRENT, json!({}))), 2);
         for spec in [
             merging("node: {locality: {zone: a}}"),
             json!({"extraArgs": ["--service-zone", "a"]}),
             json!({"extraArgs": ["--service-zone a"]}),
         ] {
-            assert_eq!(tag_count(standalone(spec)), 4);
+            assert_eq!(zone_tag_count(standalone(spec)), 2);
         }
     }
 
