@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use gateway_api::envoy_gateway::RuntimeFlags;
 use gateway_api::raw_object::RawKind::EnvoyExtensionPolicy;
 use gateway_evidence::counters::ScriptError;
 use gateway_evidence::live::AdminFacts;
@@ -11,11 +12,16 @@ use gateway_findings::problem::Problem;
 use gateway_ir::listener::CoreListenerDetails;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
+use gateway_xds::HASH_MARK;
+use gateway_xds::table::ResourceType;
 
 use super::rule::ServedRule;
 
 /// How the messages of Lua's own errors begin. They name variables and types, and no value of a request.
 const LUA_ERROR_PREFIXES: [&str; 3] = ["attempt to ", "bad argument ", "stack overflow"];
+
+/// The error of `httpCall` for a cluster that the proxy doesn't have.
+const UNKNOWN_CLUSTER: &str = "http call cluster invalid. Must be configured";
 
 /// How long Envoy may take to apply a change.
 const APPLIED_MILLISECONDS: u64 = 4_000;
@@ -91,12 +97,44 @@ pub(super) fn problem(
     let mut problem = SCRIPT_FAILS.problem(setting.object, cause).at(setting.path);
 
     // The log covers all ports, and the caller must not see the error of another policy's script.
-    if let Some(error) = latest_error
-        && listeners.iter().all(|other| runs_only(other, &rule_scripts))
-    {
+    let own_error = latest_error.filter(|_| listeners.iter().all(|other| runs_only(other, &rule_scripts)));
+    if let Some(error) = own_error {
         problem = problem.fact("error", describe_error(error, &rule_scripts));
     }
-    Some(problem.fix("correct the script; `kubectl gateway logs` for the Gateway shows each error"))
+
+    let mut fix = "correct the script; `kubectl gateway logs` for the Gateway shows each error".to_owned();
+    if let Some(cause) = unknown_cluster_cause(own_error, &rule_scripts)
+        && has_hashed_clusters(rule, ir_key)
+    {
+        problem = problem.fact("httpCall", cause);
+        fix = format!(
+            "{fix}. If it computes the name of a cluster, list the backend in the policy's `backends`, write the name as \
+             a literal, or set `runtimeFlags: {{disabled: [{}]}}` in the agent's configuration",
+            RuntimeFlags::HASHED_NAMES
+        );
+    }
+    Some(problem.fix(fix))
+}
+
+/// What hashed names may have to do with the failure of `scripts`. `None` if they call no cluster, or have another `error`.
+fn unknown_cluster_cause(error: Option<&ScriptError>, scripts: &BTreeSet<&str>) -> Option<&'static str> {
+    match error {
+        Some(error) if error.message == UNKNOWN_CLUSTER => {
+            Some("the proxy has no cluster of that name, maybe because its names have a hash")
+        }
+        None if scripts.iter().any(|script| script.contains("httpCall")) => {
+            Some("the cluster may be unknown to the proxy, because its names have a hash")
+        }
+        Some(_) | None => None,
+    }
+}
+
+fn has_hashed_clusters(rule: &ServedRule<'_>, ir_key: &str) -> bool {
+    let Some(snapshot) = rule.context.outcome.snapshots.get(ir_key) else {
+        return false;
+    };
+    let mut clusters = snapshot.wire.of(ResourceType::Cluster).iter();
+    clusters.any(|cluster| cluster.name.contains(HASH_MARK))
 }
 
 /// How many errors the scripts on the port of `listener` have raised lately, at all proxies.
@@ -125,9 +163,32 @@ fn describe_error(error: &ScriptError, scripts: &BTreeSet<&str>) -> String {
     let ScriptError { line, message, ages: _ } = error;
     let is_from_lua = LUA_ERROR_PREFIXES.iter().any(|prefix| message.starts_with(prefix));
     let is_literal = scripts.iter().any(|script| script.contains(message));
-    if is_from_lua || is_literal {
+    if is_from_lua || is_literal || message == UNKNOWN_CLUSTER {
         format!("line {line}: {message}")
     } else {
         format!("line {line}: the script's own error")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn cause(message: Option<&str>, script: &str) -> Option<&'static str> {
+        let error = message.map(|message| ScriptError {
+            line: 3,
+            message: message.to_owned(),
+            ages: Vec::new(),
+        });
+        unknown_cluster_cause(error.as_ref(), &BTreeSet::from([script]))
+    }
+
+    #[test]
+    fn cluster_of_a_script_is_called_unknown_only_with_envoys_message() {
+        let call = "handle:httpCall(name, headers, nil, 1000)";
+        assert!(cause(Some(UNKNOWN_CLUSTER), call).unwrap().contains("has no cluster"));
+        assert!(cause(None, call).unwrap().contains("may be unknown"));
+        assert_eq!(cause(Some("attempt to index a nil value"), call), None);
+        assert_eq!(cause(None, "error('no')"), None);
     }
 }
