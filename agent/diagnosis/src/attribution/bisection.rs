@@ -8,11 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_agent_xds::trial::TrialResult;
 
+use super::candidates::ClosedPart;
+
 /// How one culprit is closed, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct CulpritClosing {
-    /// The index among the candidate's ways to close it.
-    pub(super) way: usize,
+    pub(super) part: ClosedPart,
     pub(super) error: String,
 }
 
@@ -23,8 +24,8 @@ pub(super) type Culprits = BTreeMap<usize, CulpritClosing>;
 pub(super) trait SelectionJudge {
     type Error;
 
-    /// In how many ways the `candidate` can be closed. The first closes the least, and the last is always accepted.
-    fn ways_to_close(&self, candidate: usize) -> usize;
+    /// The ways in which the `candidate` can be closed. The first closes the least, and the last is always accepted.
+    fn ways_to_close(&self, candidate: usize) -> Vec<ClosedPart>;
 
     /// The result with only the first `included` candidates, of which `culprits` are closed.
     fn judge(&mut self, included: usize, culprits: &Culprits) -> Result<TrialResult, Self::Error>;
@@ -92,11 +93,11 @@ fn close<J: SelectionJudge>(
     error: String,
     culprits: &mut Culprits,
 ) -> Result<(), J::Error> {
-    let ways = judge.ways_to_close(culprit);
-    for way in 0..ways {
+    let mut parts = judge.ways_to_close(culprit).into_iter().peekable();
+    while let Some(part) = parts.next() {
         let error = error.clone();
-        culprits.insert(culprit, CulpritClosing { way, error });
-        if way + 1 == ways || judge.judge(culprit + 1, culprits)? == TrialResult::Accepted {
+        culprits.insert(culprit, CulpritClosing { part, error });
+        if parts.peek().is_none() || judge.judge(culprit + 1, culprits)? == TrialResult::Accepted {
             break;
         }
     }
@@ -137,8 +138,8 @@ mod tests {
     impl<F: Fn(&dyn Fn(usize) -> bool) -> bool> SelectionJudge for Model<F> {
         type Error = Infallible;
 
-        fn ways_to_close(&self, _: usize) -> usize {
-            1
+        fn ways_to_close(&self, _: usize) -> Vec<ClosedPart> {
+            vec![ClosedPart::Object]
         }
 
         fn judge(&mut self, included: usize, culprits: &Culprits) -> Result<TrialResult, Infallible> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use gateway_agent_controller::translation::quarantine::{QuarantinedObject, references_hash, spec_of};
 use gateway_agent_controller::translation::{PublishedTranslation, SharedCache};
 use gateway_agent_xds::ledger::Ledger;
-use gateway_agent_xds::trial::{NoReply, TrialResult, TrialTarget, Trials};
+use gateway_agent_xds::trial::{TrialError, TrialResult, TrialTarget, Trials};
 use gateway_api::any_object::AnyObject;
 use gateway_api::extension_server::{HookResponse, HookResponses};
 use gateway_api::kubernetes::metadata::AdmissionError;
@@ -43,14 +43,14 @@ pub(super) enum SearchResult {
 
 /// Why a selection of objects has no result.
 enum NoResult {
-    NoReply,
+    Trial(TrialError),
     /// The fleet has no valid snapshot with them.
     NoSnapshot,
 }
 
-impl From<NoReply> for NoResult {
-    fn from(NoReply: NoReply) -> Self {
-        Self::NoReply
+impl From<TrialError> for NoResult {
+    fn from(error: TrialError) -> Self {
+        Self::Trial(error)
     }
 }
 
@@ -68,8 +68,8 @@ impl CulpritSearch {
     pub(super) fn run(self) -> SearchResult {
         match self.find() {
             Ok(result) => result,
-            Err(NoResult::NoReply) => SearchResult::NoReply,
-            Err(NoResult::NoSnapshot) => SearchResult::Unexplained,
+            Err(NoResult::Trial(TrialError::NoReply)) => SearchResult::NoReply,
+            Err(NoResult::Trial(TrialError::NoTrial) | NoResult::NoSnapshot) => SearchResult::Unexplained,
         }
     }
 
@@ -85,9 +85,6 @@ impl CulpritSearch {
             trials: Trials::new(self.ledger.clone(), self.target.clone(), &snapshot.wire),
             candidates: Vec::new(),
         };
-        if selections.trials.has_no_trial(&snapshot.wire) {
-            return Ok(SearchResult::Unexplained);
-        }
         // The snapshot has the changes of extension servers, which no selection gets.
         let with_all_objects = if outcome.resources.hook_responses().is_empty() {
             selections.trials.judge(&snapshot.wire)?
@@ -140,14 +137,14 @@ impl CulpritSearch {
     ) -> Option<QuarantinedObject> {
         let Candidate { object, previous } = candidate;
         let ir_key = &self.target.ir_key;
-        let mut refusal = refusal(candidate, closing);
+        let mut refusal = refusal(closing);
 
         // Envoy's message may show the field. It must not close more or less than the trial did.
         if let Some(quoted) = culprit(context, ir_key, &closing.error)
             && quoted.object.kind == object.kind()
             && quoted.object.object_key() == object.key()
             && let Some(path) = quoted.path
-            && (closed_part(candidate, closing).is_closed_by(&path) || matches!(object, AnyObject::Raw(_)))
+            && (closing.part.is_closed_by(&path) || matches!(object, AnyObject::Raw(_)))
         {
             refusal.path = path;
         }
@@ -167,9 +164,9 @@ impl CulpritSearch {
 impl SelectionJudge for Selections<'_> {
     type Error = NoResult;
 
-    fn ways_to_close(&self, candidate: usize) -> usize {
+    fn ways_to_close(&self, candidate: usize) -> Vec<ClosedPart> {
         let candidate = self.candidates.get(candidate);
-        candidate.map_or(1, |candidate| candidate.ways_to_close().len())
+        candidate.map(Candidate::ways_to_close).unwrap_or_default()
     }
 
     fn judge(&mut self, included: usize, culprits: &Culprits) -> Result<TrialResult, NoResult> {
@@ -182,7 +179,7 @@ impl SelectionJudge for Selections<'_> {
             match (&candidate.previous, closing) {
                 (Some(previous), _) => resources.insert(previous.clone()),
                 (None, Some(closing)) => {
-                    resources.insert(candidate.object.clone().with_rejection(refusal(candidate, closing)));
+                    resources.insert(candidate.object.clone().with_rejection(refusal(closing)));
                 }
                 // A closed policy would hide the mistakes of the Routes that it covers.
                 (None, None) => resources.remove(&candidate.object),
@@ -214,15 +211,10 @@ impl Selections<'_> {
     }
 }
 
-fn closed_part(candidate: &Candidate, closing: &CulpritClosing) -> ClosedPart {
-    let parts = candidate.ways_to_close();
-    parts.get(closing.way).copied().unwrap_or(ClosedPart::Object)
-}
-
-/// The mark that closes `candidate` as `closing` says.
-fn refusal(candidate: &Candidate, closing: &CulpritClosing) -> AdmissionError {
+/// The mark that closes a culprit as `closing` says.
+fn refusal(closing: &CulpritClosing) -> AdmissionError {
     AdmissionError {
-        path: closed_part(candidate, closing).path(),
+        path: closing.part.path(),
         message: format!("rejected by Envoy: {}", closing.error),
     }
 }
