@@ -98,6 +98,8 @@ pub enum FailureCause {
     NotAuthenticated,
     /// The agent denied the query, because the user lacks an RBAC permission.
     QueryDenied,
+    /// The agent doesn't accept an argument of the query, such as a type that it doesn't know.
+    QueryInvalid,
     /// The source was read, and has no such type or object.
     Absent,
 }
@@ -149,6 +151,11 @@ impl Failure {
             Self::Message { cause, .. } => cause.as_ref(),
             Self::BrokenPipe => None,
         }
+    }
+
+    /// Whether the command line is wrong.
+    pub const fn is_usage_error(&self) -> bool {
+        matches!(self, Self::Message { exit: Exit::Usage, .. })
     }
 
     /// Whether a request failed for lack of an RBAC permission.

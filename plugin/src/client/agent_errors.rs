@@ -28,7 +28,7 @@ pub(super) fn refused(location: &AgentLocation, connection: &ConnectionFlags, st
     let message = status.message();
     let undetermined = |problem: &str| Failure::new(Exit::Undetermined, format!("{location} {problem}"));
     match status.code() {
-        Code::InvalidArgument => Failure::usage(message),
+        Code::InvalidArgument => Failure::usage(message).caused_by(FailureCause::QueryInvalid),
         Code::DeadlineExceeded => Failure::new(Exit::TimedOut, format!("{location}: {message}")),
         Code::PermissionDenied => undetermined(&format!("denied the request: {message}"))
             .hint("the agent only shows objects that your RBAC permissions let you read: check with kubectl auth can-i")

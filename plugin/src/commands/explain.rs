@@ -322,8 +322,7 @@ fn explain_files(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<
 fn is_absent(args: &Explain, cluster: &TranslatedCluster) -> bool {
     let lacks_objects = match has_selected_object(args, cluster) {
         Ok(has_object) => !has_object,
-        Err(Failure::Message { exit: Exit::Usage, .. }) => false,
-        Err(failure) => failure.cause() == Some(&FailureCause::Absent),
+        Err(failure) => !failure.is_usage_error() && failure.cause() == Some(&FailureCause::Absent),
     };
     lacks_objects && cluster.cluster.sources.faults.is_empty()
 }

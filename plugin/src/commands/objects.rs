@@ -7,7 +7,7 @@ use gateway_findings::extension_kind::{EXTENSION, as_typed, parse_type_and_name}
 use gateway_findings::query::{ExplainKind, ExplainQuery};
 use gateway_findings::report::ReportedObject;
 use gateway_findings::shell::ShellCommand;
-use gateway_plugin_input::exit::{Exit, Failure, FailureCause};
+use gateway_plugin_input::exit::{Failure, FailureCause};
 use gateway_proto::v1::StatusRequest;
 use gateway_reports::filter::{Filter, LabelTerm};
 use gateway_reports::status::StatusList;
@@ -173,12 +173,8 @@ impl<'a> ObjectFinder<'a> {
             Some(NamedObject::new(word, None, None)),
             self.scope.namespace_or(self.context_namespace),
         ) {
-            Err(Failure::Message {
-                exit: Exit::Usage,
-                message,
-                ..
-            }) => Ok(Some(message)),
-            Err(failure) if failure.cause() != Some(&FailureCause::QueryDenied) => Err(failure),
+            Err(failure) if failure.is_usage_error() => Ok(Some(failure.to_string())),
+            Err(failure) if !failure.is_denied() => Err(failure),
             Ok(_) | Err(_) => Ok(None),
         }
     }
@@ -220,8 +216,9 @@ impl<'a> ObjectFinder<'a> {
             }
             match self.list(Some(NamedObject::new(kind.kind(), None, Some(name))), first.clone()) {
                 Ok(unlisted) => found = self.candidates(&unlisted, is_named),
-                // An older agent doesn't know every kind.
-                Err(failure) if failure.is_denied() || is_usage_error(&failure) => unread.push(kind.kind()),
+                // The agent has accepted this query without a kind, so it is too old to know this one.
+                Err(failure) if failure.cause() == Some(&FailureCause::QueryInvalid) => unread.push(kind.kind()),
+                Err(failure) if failure.is_denied() => unread.push(kind.kind()),
                 Err(failure) => return Err(failure),
             }
         }
@@ -295,10 +292,6 @@ pub(super) fn require_built_in_kind(question: &ExplainQuery) -> Result<(), Failu
         .map_err(Failure::usage)
 }
 
-const fn is_usage_error(failure: &Failure) -> bool {
-    matches!(failure, Failure::Message { exit: Exit::Usage, .. })
-}
-
 fn as_argument(object: &ReportedObject) -> String {
     format!("{}/{}", object.kind.to_lowercase(), object.key())
 }
@@ -326,6 +319,7 @@ mod tests {
     use gateway_api::kubernetes::metadata::ObjectKey;
     use gateway_findings::report::Report;
     use gateway_graph::Graph;
+    use gateway_plugin_input::exit::Exit;
     use gateway_proto::v1::GraphRequest;
     use gateway_reports::grouped_status::GroupedStatus;
     use gateway_trace::report::Trace;
@@ -373,6 +367,16 @@ mod tests {
     fn name_whose_look_up_fails_is_not_reported_as_absent() {
         let failure = failure_of_look_up(|| Failure::new(Exit::Undetermined, "timed out"));
         assert_eq!((failure.to_string().as_str(), failure.cause()), ("timed out", None));
+    }
+
+    #[test]
+    fn look_up_skips_a_kind_that_the_agent_refuses_and_reports_other_usage_errors() {
+        let refused = failure_of_look_up(|| Failure::usage("unknown type").caused_by(FailureCause::QueryInvalid));
+        assert_eq!(refused.cause(), Some(&FailureCause::Absent));
+        assert_eq!(
+            failure_of_look_up(|| Failure::usage("bad flag")).to_string(),
+            "bad flag"
+        );
     }
 
     #[test]
