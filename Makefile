@@ -91,7 +91,7 @@ slowest: ## List the slowest tests of the last `make test` ([COUNT=30])
 
 ##@ Long tests on this machine
 .PHONY: test-root feature-pairs feature-pairs-all protections edits edits-mistakes edits-sample ingress-nginx limits \
-	paging paging-day values soak fuzz fuzz-guided
+	wire wire-sample paging paging-day model values soak fuzz fuzz-guided
 
 test-root: ## Test, as root, that another user can't open a standalone agent's sockets and files
 	@hack/nextest.sh --test e2e --run-ignored only file_permissions::
@@ -126,6 +126,18 @@ edits-sample: ## Test 60 of those edits, over both profiles, Envoy versions and 
 	@$(MAKE) --no-print-directory edits EDITS="--only 9 30 --drain 1 --rate 300"
 	@$(MAKE) --no-print-directory edits-mistakes MISTAKES="--count 16 --per-batch 4 --jobs 4 --rate 50 --limit 60 $(MISTAKES)"
 	@$(MAKE) --no-print-directory edits-mistakes MISTAKES="--only 457 --rate 300 --limit 60"
+
+wire: .venv/testing ## Test that hashed names and filter slots change no response, log, span or metric ([WIRE="--only spans --keep DIR"] [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
+	@envoy=$$(hack/tools.py get envoy) && $(PYTHON) tests/long/wire/run_wire.py \
+	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" $(WIRE)
+
+wire-sample: ## Test that with some features, patches and scripts, and that renewing certificates cuts no stream
+	@$(MAKE) --no-print-directory wire WIRE="--sample --jobs 3 $(WIRE)"
+
+model: ## Test the xDS server with a fake Envoy in 100,000 seeded runs, and replay 100 with the real one ([MODEL_SEEDS=100000] [REPLAY_SEEDS=100] [FIRST_SEED=0])
+	MODEL_SEEDS=$(or $(MODEL_SEEDS),100000) cargo test --locked --release --package gateway-agent-xds --lib tests::model::seeds::
+	@REPLAY_SEEDS=$(or $(REPLAY_SEEDS),100) hack/nextest.sh --package gateway-agent-xds --lib tests::model::replay::
 
 ingress-nginx: .venv/testing ## Test converted Ingresses against the recorded responses of the real ingress-nginx ([INGRESS_NGINX="--only cors --verbose"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
@@ -278,7 +290,7 @@ bench-slots: .venv/testing ## Count Envoy's instructions for a request without a
 UNLINTED := .ci/run tests/support/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh \
 	image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
 SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* examples/recipes/* hack/* hack/*/* tests/support/cluster-tools/* tests/support/cluster-tools/*/*))
-LINT_PYTHON := tests/support/python tests/long/chaos tests/support/cluster-tools/cluster tests/support/cluster-tools/bench tests/support/cluster-tools/bench-table tests/support/cluster-tools/bench-together tests/long/limits tests/long/migration tests/long/paging tests/long/edits tests/long/feature-pairs tests/long/protections tests/long/ingress-nginx tests/long/golden tests/long/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
+LINT_PYTHON := tests/support/python tests/long/chaos tests/support/cluster-tools/cluster tests/support/cluster-tools/bench tests/support/cluster-tools/bench-table tests/support/cluster-tools/bench-together tests/long/limits tests/long/migration tests/long/paging tests/long/edits tests/long/wire tests/long/feature-pairs tests/long/protections tests/long/ingress-nginx tests/long/golden tests/long/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
 LINT_SHELL := $(wildcard tests/long/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
 
 lint-scripts: .venv/linters .venv/manual .venv/releasing .venv/testing ## Lint the scripts with ruff, mypy and shellcheck

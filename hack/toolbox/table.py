@@ -24,7 +24,7 @@ TOOLS = [
             ),
         ),
         otherwise="brew install envoy",
-        tests=("(e2e|mistakes|verdicts|ingress_samples) ",),
+        tests=("(e2e|mistakes|verdicts|ingress_samples) ", "gateway_agent_xds tests::model::replay::"),
     ),
     Tool(
         "envoy-oldest",

@@ -1,4 +1,4 @@
-//! After any sequence of publications, answers and reconnects the client has what the last table says.
+//! A client of either variant that subscribes to anything, and rejects anything, ends with what the last table says.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use gateway_xds::table::{ResourceType, XdsResources};
 use proptest::prelude::*;
 
-use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, table};
+use crate::fake_envoy::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, table};
 use crate::protocol::stream::XdsVariant;
 
 #[derive(Clone, Debug)]
@@ -69,11 +69,13 @@ fn run(variant: XdsVariant, steps: &[Step]) -> Result<(), TestCaseError> {
     let mut rejected = false;
     client.subscribe(Cluster, &[]);
     client.subscribe(Listener, &[]);
+    let mut last_lines: &[String] = &[];
     let mut last = table(&[]);
     client.publish_table(last.clone());
     for step in steps {
         match step {
             Step::Publish(lines) => {
+                last_lines = lines;
                 last = table(&lines.iter().map(String::as_str).collect::<Vec<_>>());
                 client.publish_table(last.clone());
             }
@@ -83,7 +85,9 @@ fn run(variant: XdsVariant, steps: &[Step]) -> Result<(), TestCaseError> {
                 }
             }
             Step::Nack(index) => {
-                if let Some(kind) = client.waiting_for_answer().get(*index) {
+                if let Some(kind) = client.waiting_for_answer().get(*index)
+                    && client.can_reject(*kind)
+                {
                     rejected = true;
                     client.nack(*kind, "words without a name");
                 }
@@ -107,14 +111,9 @@ fn run(variant: XdsVariant, steps: &[Step]) -> Result<(), TestCaseError> {
             }
         }
     }
-    // Let the stream settle. Rejected content is replaced first.
+    // Rejected content is replaced. What the last table lacks stays away, so that a lost removal shows.
     if rejected {
-        let lines: Vec<String> = NAMES
-            .iter()
-            .flat_map(|name| {
-                ["cluster", "endpoints", "listener", "route"].map(|kind| format!("{kind} {name} final {name}"))
-            })
-            .collect();
+        let lines: Vec<String> = last_lines.iter().map(|line| format!("{line} final")).collect();
         last = table(&lines.iter().map(String::as_str).collect::<Vec<_>>());
         client.publish_table(last.clone());
     }

@@ -8,8 +8,8 @@ use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, Disc
 use envoy_types::pb::google::rpc::Status;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
 
-use super::cache::Snapshot;
-use super::pace::Pacer;
+use crate::cache::Snapshot;
+use crate::pace::Pacer;
 use crate::protocol::hold::Hold;
 use crate::protocol::metadata::DRAIN_MARGIN;
 use crate::protocol::push::Push;
@@ -195,6 +195,12 @@ impl FakeEnvoy {
             .filter(|(_, queue)| !queue.is_empty())
             .map(|(kind, _)| *kind)
             .collect()
+    }
+
+    /// Whether the oldest unanswered response of `kind` has a resource. Envoy rejects no other.
+    pub(crate) fn can_reject(&self, kind: ResourceType) -> bool {
+        let oldest = self.unanswered.get(&kind).and_then(VecDeque::front);
+        oldest.is_some_and(|push| !push.resources.is_empty())
     }
 
     /// Accepts the oldest unanswered response of `kind`.

@@ -1,0 +1,153 @@
+//! The second invariant: each wait has a deadline or is reported, and a proxy that counts as current is current.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use gateway_xds::table::{ResourceType, XdsResources};
+
+use super::serving::{Fault, fault};
+use crate::fake_envoy::proxy::resource::Kind;
+use crate::fake_envoy::proxy::state::Proxy;
+use crate::protocol::slots::version::content_version;
+use crate::protocol::stream::XdsStream;
+
+const KINDS: [(ResourceType, Kind); 5] = [
+    (ResourceType::Cluster, Kind::Cluster),
+    (ResourceType::Endpoints, Kind::Endpoints),
+    (ResourceType::Listener, Kind::Listener),
+    (ResourceType::Route, Kind::Route),
+    (ResourceType::Secret, Kind::Secret),
+];
+
+/// Checks a stream that has just sent all that it can. The ledger shows its holds, responses in flight and rejections.
+pub(super) fn check_waits(stream: &XdsStream, now: Instant) -> Result<(), Fault> {
+    let deadline = stream.next_deadline();
+    if deadline.is_some_and(|deadline| deadline <= now) {
+        return fault("a deadline has passed without an effect", held(stream));
+    }
+    for (_, name, hold) in stream.held() {
+        if hold
+            .until
+            .is_some_and(|until| deadline.is_none_or(|deadline| until < deadline))
+        {
+            return fault("the stream would sleep through the end of a hold", name.to_string());
+        }
+    }
+    for (kind, _) in KINDS {
+        let is_behind = stream.subscribed(kind).is_some() && stream.settled(kind).is_none();
+        if is_behind && !stream.is_rejecting(kind) && stream.held().all(|(held, _, _)| held != kind) {
+            return fault("a change waits, and nothing reports why", kind.label().to_owned());
+        }
+    }
+    Ok(())
+}
+
+/// Checks a stream and its proxy while no message is on its way. `table` is what the stream was last given.
+pub(super) fn check_agreement(stream: &XdsStream, proxy: &Proxy, table: &XdsResources) -> Result<(), Fault> {
+    let has_timer = stream.next_deadline().is_some() || proxy.next_timer().is_some();
+    let has_rejection = KINDS.iter().any(|(kind, _)| stream.rejected(*kind).next().is_some());
+    let is_waiting = |kind| stream.subscribed(kind).is_some() && stream.settled(kind).is_none();
+    if !has_timer && !has_rejection && (KINDS.iter().any(|(kind, _)| is_waiting(*kind)) || proxy.has_paused_clusters())
+    {
+        return fault("a wait has no end, and no rejection explains it", held(stream));
+    }
+
+    for (kind, proxy_kind) in KINDS {
+        if stream.settled(kind).is_none() {
+            continue;
+        }
+        let has = versions(proxy, proxy_kind);
+        for wanted in table.of(kind).iter() {
+            let is_requested = proxy_kind.is_wildcard() || proxy.names(proxy_kind).any(|name| *name == wanted.name);
+            if is_requested && has.get(&*wanted.name).copied() != Some(&wanted.version_info()) {
+                return fault(
+                    "a proxy counts as current, and lacks a change",
+                    format!("{} {}", kind.label(), wanted.name),
+                );
+            }
+        }
+        let mut listeners = proxy.listeners.active.keys();
+        if kind == ResourceType::Listener
+            && let Some(name) = listeners.find(|name| table.of(kind).get(name).is_none())
+        {
+            return fault(
+                "a proxy counts as current, and has a removed listener",
+                name.to_string(),
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Checks that `proxy` has exactly `table`, when no timer is left.
+pub(super) fn check_end(stream: &XdsStream, proxy: &Proxy, table: &XdsResources) -> Result<(), Fault> {
+    if !proxy.clusters.warming.is_empty() || !proxy.listeners.warming.is_empty() {
+        return fault("something is still warming at the end", held(stream));
+    }
+    for (kind, proxy_kind) in KINDS {
+        let has = versions(proxy, proxy_kind);
+        let wanted: Vec<_> = table.of(kind).iter().collect();
+        let is_equal = has.len() == wanted.len()
+            && wanted
+                .iter()
+                .all(|wanted| has.get(&*wanted.name).copied() == Some(&wanted.version_info()));
+        if !is_equal {
+            let names: Vec<_> = wanted
+                .iter()
+                .map(|wanted| (&wanted.name, wanted.version_info()))
+                .collect();
+            return fault(
+                "the proxy ends with other resources",
+                format!("{has:?} instead of {names:?}"),
+            );
+        }
+        if stream.subscribed(kind).is_some() && stream.settled(kind).is_none() {
+            return fault(
+                "the proxy ends up to date, and counts as behind",
+                kind.label().to_owned(),
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Whether `proxy` would report its clusters and listeners as they are. It leaves out what it has applied of a rejected response.
+pub(super) fn reports_all(proxy: &Proxy) -> bool {
+    [Kind::Cluster, Kind::Listener].into_iter().all(|kind| {
+        let accepted = proxy.names(kind).filter_map(|name| proxy.accepted(kind, name));
+        let reported = accepted.map(|resource| (&*resource.name, content_version(&resource.version)));
+        reported.eq(versions(proxy, kind))
+    })
+}
+
+/// The latest version that `proxy` has of each resource, without its slots.
+fn versions(proxy: &Proxy, kind: Kind) -> BTreeMap<&str, &str> {
+    let resources: Vec<_> = match kind {
+        Kind::Cluster => {
+            let names = proxy.clusters.active.keys().chain(proxy.clusters.warming.keys());
+            names.filter_map(|name| proxy.clusters.latest(name)).collect()
+        }
+        Kind::Listener => proxy
+            .listeners
+            .active
+            .values()
+            .chain(proxy.listeners.warming.values())
+            .collect(),
+        _ => proxy
+            .names(kind)
+            .filter_map(|name| proxy.accepted(kind, name))
+            .collect(),
+    };
+    resources
+        .into_iter()
+        .map(|resource| (&*resource.name, content_version(&resource.version)))
+        .collect()
+}
+
+fn held(stream: &XdsStream) -> String {
+    let lines: Vec<_> = stream
+        .held()
+        .map(|(_, name, hold)| format!("{name}: {}", hold.because))
+        .collect();
+    format!("held: {lines:?}")
+}

@@ -1,0 +1,13 @@
+//! The server against a model of Envoy. `tests/README.md` says what is checked, and how to repeat a seed.
+
+mod delivery;
+mod fleet;
+mod random;
+mod real_envoy;
+mod replay;
+mod run;
+mod seeds;
+mod server;
+mod serving;
+mod subscriptions;
+mod world;

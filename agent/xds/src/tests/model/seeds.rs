@@ -1,0 +1,160 @@
+//! Seeded runs of the model, and the histories that once broke its invariants.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::ops::Range;
+use std::time::Duration;
+
+use gateway_xds::HASH_MARK;
+use gateway_xds::table::ResourceType;
+
+use super::fleet::{Fleet, Mistake, Version};
+use super::random::seeds;
+use super::run::{Run, SEEDS_PER_HISTORY};
+use super::serving::Fault;
+use super::world::{Shared, World};
+use crate::fake_envoy::proxy::state::Timing;
+
+const TIMING: Timing = Timing {
+    drain: Duration::from_secs(5),
+    first_health_check: Duration::from_secs(2),
+};
+
+/// The seeds that have broken one invariant, and the shortest of their reports.
+#[derive(Default)]
+struct Failures {
+    seeds: Vec<u64>,
+    report: Option<String>,
+}
+
+/// Runs every `stride`th history of `seeds`, beginning with the one at `offset`.
+fn run_histories(seeds: Range<u64>, offset: u64, stride: u64) -> BTreeMap<&'static str, Failures> {
+    let mut failures: BTreeMap<_, Failures> = BTreeMap::new();
+    let mut shared = Shared::default();
+    for seed in seeds.filter(|seed| seed / SEEDS_PER_HISTORY % stride == offset) {
+        if seed.is_multiple_of(SEEDS_PER_HISTORY) {
+            shared = Shared::default();
+        }
+        let mut world = World::new(&mut shared, TIMING, seed % 4 != 3);
+        let mut run = Run::new(seed);
+        if let Err(Fault { what, details }) = run.take_steps(&mut world).and_then(|()| run.finish(&mut world)) {
+            let report = format!("seed {seed}: {details}\n{}", world.transcript());
+            let failures = failures.entry(what).or_default();
+            failures.seeds.push(seed);
+            failures.report = failures
+                .report
+                .take()
+                .into_iter()
+                .chain([report])
+                .min_by_key(String::len);
+        }
+    }
+    failures
+}
+
+#[test]
+fn seeded_runs_keep_the_invariants_after_every_step() {
+    let seeds = seeds("MODEL_SEEDS", 100);
+    let threads = std::thread::available_parallelism().unwrap().get() as u64;
+    let mut text = String::new();
+    std::thread::scope(|scope| {
+        let mut workers = Vec::new();
+        for offset in 0..threads {
+            let seeds = seeds.clone();
+            workers.push(scope.spawn(move || run_histories(seeds, offset, threads)));
+        }
+        for (what, Failures { seeds, report }) in workers.into_iter().flat_map(|worker| worker.join().unwrap()) {
+            let first = &seeds[..seeds.len().min(20)];
+            writeln!(text, "{what}, in {} runs: {first:?}\n{}", seeds.len(), report.unwrap()).unwrap();
+        }
+    });
+    assert!(text.is_empty(), "{text}");
+}
+
+/// Runs `steps` with a proxy that serves the version `first`.
+fn check(first: Version, steps: impl Fn(&mut World<'_>) -> Result<(), Fault>) {
+    let mut shared = Shared::default();
+    let mut world = World::new(&mut shared, TIMING, true);
+    world.publish(first).unwrap();
+    world.finish().unwrap();
+    if let Err(fault) = steps(&mut world).and_then(|()| world.finish()) {
+        panic!("{fault:?}\n{}", world.transcript());
+    }
+}
+
+#[test]
+fn fleet_has_hashed_names_and_a_slot_for_each_filter() {
+    let snapshot = Fleet::default().snapshot(Version::default(), true);
+    for kind in [ResourceType::Cluster, ResourceType::Endpoints, ResourceType::Route] {
+        for resource in snapshot.table.of(kind).iter() {
+            assert!(resource.name.contains(HASH_MARK), "{}", resource.name);
+        }
+    }
+    let routes = snapshot.table.of(ResourceType::Route).iter().next().unwrap();
+    let plan = snapshot.table.slot_plan(&routes.name).unwrap();
+    assert_eq!((plan.filters().len(), plan.slots().len()), (2, 24));
+}
+
+#[test]
+fn proxy_that_lags_through_an_undone_listener_change_keeps_the_cluster_of_its_routes() {
+    let version = |backend, scripts| Version {
+        backend,
+        scripts,
+        ..Version::default()
+    };
+    for rounds in 0..8 {
+        check(version(0, 0), |world| {
+            world.publish(version(1, 5))?;
+            for _ in 0..rounds {
+                world.read_responses(usize::MAX)?;
+                world.read_requests(usize::MAX)?;
+            }
+            world.publish(version(2, 1))?;
+            world.stall(Duration::from_secs(9))
+        });
+    }
+}
+
+#[test]
+fn proxy_that_stalls_between_its_reports_keeps_its_clusters() {
+    check(Version::default(), |world| {
+        world.reconnect()?;
+        world.publish(Version {
+            backend: 1,
+            ..Version::default()
+        })?;
+        world.read_requests(1)?;
+        world.stall(Duration::from_secs(20))
+    });
+}
+
+#[test]
+fn routes_wait_for_the_health_check_of_their_cluster_while_another_cluster_is_overdue() {
+    check(Version::default(), |world| {
+        world.publish(Version {
+            backend: 1,
+            ..Version::default()
+        })?;
+        world.stall(Duration::from_secs(16))?;
+        world.publish(Version {
+            backend: 2,
+            ..Version::default()
+        })
+    });
+}
+
+#[test]
+fn listener_that_is_removed_beside_an_undecodable_one_goes() {
+    let with_two_listeners = Version {
+        certificate: 1,
+        ..Version::default()
+    };
+    check(with_two_listeners, |world| {
+        world.publish(Version {
+            mistake: Some(Mistake::UndecodableListener),
+            ..Version::default()
+        })?;
+        world.catch_up()?;
+        world.publish(Version::default())
+    });
+}

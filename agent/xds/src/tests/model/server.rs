@@ -1,0 +1,51 @@
+//! The server's end of a stream. It calls the state machine as a session does.
+
+use std::time::{Duration, Instant};
+
+use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DeltaDiscoveryResponse};
+use gateway_xds::table::ResourceType;
+use prost::Message as _;
+
+use crate::fake_envoy::HOLD_LIMIT;
+use crate::protocol::delta;
+use crate::protocol::framing::ResponseChunks;
+use crate::protocol::push::Push;
+use crate::protocol::stream::{StreamOptions, XdsStream, XdsVariant};
+
+/// The length of the prefix of a gRPC message.
+const PREFIX_BYTES: usize = 5;
+
+pub(super) fn new_stream(drain_time: Duration) -> XdsStream {
+    let mut stream = XdsStream::new(StreamOptions {
+        variant: XdsVariant::Delta,
+        ordered: true,
+        hold_limit: HOLD_LIMIT,
+    });
+    stream.default_drain_time = drain_time;
+    stream.supports_slots = true;
+    stream.supports_preload = true;
+    stream
+}
+
+pub(super) fn on_request(stream: &mut XdsStream, request: &DeltaDiscoveryRequest, now: Instant) {
+    if let Some(kind) = ResourceType::from_type_url(&request.type_url) {
+        stream.on_preload_reply(&request.response_nonce);
+        delta::on_request(stream, kind, request, now);
+    } else {
+        stream.on_slot_request(request, now);
+    }
+}
+
+pub(super) fn next_response(stream: &mut XdsStream, now: Instant) -> Option<DeltaDiscoveryResponse> {
+    if let Some(push) = stream.delay_start(now).or_else(|| stream.poll(now)) {
+        return Some(as_received(push));
+    }
+    stream
+        .next_slot_response()
+        .or_else(|| stream.poll_preload(now).map(as_received))
+}
+
+fn as_received(push: Push) -> DeltaDiscoveryResponse {
+    let chunks: Vec<_> = ResponseChunks::for_push(push, XdsVariant::Delta).unwrap().collect();
+    DeltaDiscoveryResponse::decode(&chunks.concat()[PREFIX_BYTES..]).unwrap()
+}
