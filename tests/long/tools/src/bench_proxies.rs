@@ -1,5 +1,6 @@
 //! What many connected proxies cost the agent: while idle, for one endpoint change, and when they connect at once.
 
+use std::cell::RefCell;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -8,13 +9,13 @@ use futures::future::try_join_all;
 use gateway_tests::agent::{configuration, write};
 use gateway_tests::benchmark::endpoint_slice;
 use gateway_tests::{ports, wait};
-use gateway_xds::table::ResourceType;
 use tempfile::TempDir;
 use tokio::time::sleep;
 
 use crate::bench_plugin::write_routes;
+use crate::fake_envoy::resource::{Kind, Library};
 use crate::process::{Process, binary, last_lines, raise_file_limit};
-use crate::simulated_proxy::{Proxy, Subscription};
+use crate::simulated_proxy::SimulatedProxy;
 
 /// How many of the idle streams connect together.
 const WAVE: usize = 20;
@@ -54,14 +55,14 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<()> {
 }
 
 async fn connected(agent: &Agent, args: &Args) -> anyhow::Result<()> {
-    let (first, subscriptions) = agent.first_proxy(args.routes).await?;
-    let mut proxies = vec![first];
+    let library = RefCell::default();
+    let mut proxies = vec![agent.first_proxy(args.routes, &library).await?];
     let streams = args.streams;
     let cpu_one = change(agent, &mut proxies, 1).await?;
     let memory_one = agent.process.settled().await?;
     while proxies.len() < streams {
         let wave = proxies.len()..streams.min(proxies.len() + WAVE);
-        proxies.extend(try_join_all(wave.map(|id| Proxy::start(&agent.url, id, &subscriptions))).await?);
+        proxies.extend(try_join_all(wave.map(|id| SimulatedProxy::start(&agent.url, id, &library))).await?);
     }
     let memory_all = agent.process.settled().await?;
     let each = (memory_all - memory_one) * 1024.0 / (streams - 1) as f64;
@@ -73,7 +74,7 @@ async fn connected(agent: &Agent, args: &Args) -> anyhow::Result<()> {
 }
 
 /// The agent's mean CPU time for one endpoint change and its ACKs, in milliseconds.
-async fn change(agent: &Agent, proxies: &mut [Proxy], first_round: usize) -> anyhow::Result<f64> {
+async fn change(agent: &Agent, proxies: &mut [SimulatedProxy<'_>], first_round: usize) -> anyhow::Result<f64> {
     sleep(Duration::from_secs(1)).await;
     let before = agent.process.cpu()?;
     for round in first_round..first_round + CHANGES {
@@ -83,7 +84,7 @@ async fn change(agent: &Agent, proxies: &mut [Proxy], first_round: usize) -> any
             &[&endpoint_slice(0, round)],
         );
         for proxy in proxies.iter_mut() {
-            proxy.receive(ResourceType::Endpoints, 1).await?;
+            proxy.receive(Kind::Endpoints).await?;
         }
         // The agent has yet to process the last ACKs.
         sleep(Duration::from_millis(100)).await;
@@ -92,7 +93,8 @@ async fn change(agent: &Agent, proxies: &mut [Proxy], first_round: usize) -> any
 }
 
 async fn burst(agent: &Agent, routes: usize, is_resumed: bool) -> anyhow::Result<()> {
-    let (_first, subscriptions) = agent.first_proxy(routes).await?;
+    let library = RefCell::default();
+    let first = agent.first_proxy(routes, &library).await?;
     let before = agent.process.settled().await?;
     agent.process.reset_peak()?;
     let ids = 1..=BURST;
@@ -100,12 +102,12 @@ async fn burst(agent: &Agent, routes: usize, is_resumed: bool) -> anyhow::Result
     let (what, _proxies) = if is_resumed {
         (
             "reconnect",
-            try_join_all(ids.map(|id| Proxy::resume(&agent.url, id, &subscriptions))).await?,
+            try_join_all(ids.map(|id| first.resume_copy(&agent.url, id))).await?,
         )
     } else {
         (
             "start",
-            try_join_all(ids.map(|id| Proxy::start(&agent.url, id, &subscriptions))).await?,
+            try_join_all(ids.map(|id| SimulatedProxy::start(&agent.url, id, &library))).await?,
         )
     };
     let seconds = started.elapsed().as_secs_f64();
@@ -159,12 +161,18 @@ impl Agent {
         })
     }
 
-    /// Waits until the agent listens, and connects a proxy.
-    async fn first_proxy(&self, routes: usize) -> anyhow::Result<(Proxy, Vec<Subscription>)> {
-        let connect = async || Proxy::open(&self.url, 0).await;
-        let mut proxy = wait::within(Duration::from_mins(1), "the xDS server", connect).await?;
-        let subscriptions = proxy.discover(routes).await?;
-        Ok((proxy, subscriptions))
+    /// Waits until the agent serves all `routes`, and connects a proxy.
+    async fn first_proxy<'l>(
+        &self,
+        routes: usize,
+        library: &'l RefCell<Library>,
+    ) -> anyhow::Result<SimulatedProxy<'l>> {
+        let start = async || {
+            let proxy = SimulatedProxy::start(&self.url, 0, library).await?;
+            ensure!(proxy.count(Kind::Endpoints) >= routes, "the proxy lacks some routes");
+            Ok(proxy)
+        };
+        wait::within(Duration::from_mins(1), "the xDS server", start).await
     }
 
     fn log(&self) -> String {

@@ -7,6 +7,9 @@ mod bench_plugin;
 mod bench_proxies;
 mod bench_requests;
 mod envoy_accepts;
+#[expect(dead_code, reason = "the benchmark needs only a part of it")]
+#[path = "../../../../agent/xds/src/fake_envoy/proxy/mod.rs"]
+mod fake_envoy;
 mod fuzz;
 mod process;
 mod simulated_proxy;
