@@ -1,13 +1,14 @@
 //! The snapshot cache: one snapshot for each IR key, one writer, many readers.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_xds::filter_slots::{Renewals, SlotPlan, with_renewals};
+use gateway_xds::message::decode::may_mention;
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResources};
 use gateway_xds::{MetadataScope, WireCache, with_plain_names, without_content_hash};
 use tokio::sync::watch;
@@ -32,8 +33,7 @@ pub struct Snapshot {
     pub envoy: Option<EnvoyVersion>,
     /// Set if it uses rules that the rate limit service may lack. Proxies get it once this is cancelled.
     pub rate_limit_wait: Option<CancellationToken>,
-    /// The clusters each listener or route configuration mentions; computed lazily, when a stream has to wait for a
-    /// cluster.
+    /// The results of [`Self::clusters_of`] and [`Self::clusters_using`].
     references: Mutex<HashMap<(ResourceType, Arc<str>), Names>>,
     /// Set once any proxy has replied to everything that this snapshot changed for it.
     applied: CancellationToken,
@@ -41,6 +41,8 @@ pub struct Snapshot {
     annotated: OnceLock<XdsResources>,
     with_route_metadata: OnceLock<Arc<Self>>,
     with_all_metadata: OnceLock<Arc<Self>>,
+    /// The result of [`Self::metadata_wire`]. All snapshots of a fleet share it.
+    metadata_wire: Arc<Mutex<Weak<Mutex<WireCache>>>>,
     /// The last result of [`Self::bound_routes`] for each route configuration. Proxies with one history share it.
     bound_routes: Mutex<HashMap<Arc<str>, BoundRoutes>>,
     /// The results of [`Self::with_renewals`].
@@ -85,6 +87,9 @@ impl FleetMetadata {
 /// An assignment of slots, and the route configuration for it.
 type BoundRoutes = (Vec<usize>, Bytes);
 
+/// The cache with which the snapshots of a fleet get metadata that they no longer need.
+pub(crate) type MetadataWire = Arc<Mutex<WireCache>>;
+
 /// Names of resources, shared between streams.
 pub type Names = Arc<[Arc<str>]>;
 
@@ -104,6 +109,7 @@ impl Snapshot {
             annotated: OnceLock::new(),
             with_route_metadata: OnceLock::new(),
             with_all_metadata: OnceLock::new(),
+            metadata_wire: Arc::default(),
             bound_routes: Mutex::default(),
             renewed: Mutex::default(),
         }
@@ -114,7 +120,11 @@ impl Snapshot {
     pub fn annotated(&self) -> &XdsResources {
         self.annotated.get_or_init(|| {
             let mut sources = XdsResources::clone(&self.metadata.translated);
-            if self.table.slot_inputs().is_some() {
+            let lacks_filter_hash = |sent: &Arc<Resource>| {
+                let translated = self.metadata.translated.of(ResourceType::Route);
+                translated.get(without_content_hash(&sent.name)).is_none()
+            };
+            if self.table.of(ResourceType::Route).iter().any(lacks_filter_hash) {
                 sources = with_plain_names(&sources);
             }
             let mut annotated = XdsResources::default();
@@ -126,6 +136,8 @@ impl Snapshot {
                         ..Resource::clone(translated.unwrap_or(sent))
                     }));
                 }
+                // Several route configurations have one usual name if the TCP and QUIC listeners of a port differ.
+                annotated.of_mut(kind).take_version_of(self.table.of(kind));
             }
             annotated
         })
@@ -146,13 +158,24 @@ impl Snapshot {
             if self.metadata.scope >= scope {
                 return self.variant(Arc::clone(&self.table));
             }
-            let mut wire = WireCache::default();
+            let wire = self.metadata_wire();
+            let mut wire = wire.lock().unwrap_or_else(PoisonError::into_inner);
             wire.set_service_backends(&self.metadata.service_backends);
+            wire.set_credential_recipients(self.table.credential_recipients());
+            wire.set_credential_recipients(self.table.credential_recipients());
             wire.set_slot_inputs(self.table.slot_inputs().cloned());
             // A fleet that changes its bootstrap has all metadata.
             self.variant(wire.update_with(&self.metadata.translated, scope, "").resources)
         });
         Arc::clone(with_metadata)
+    }
+
+    /// The cache of [`Self::with_metadata`]. It lives while a stream holds it.
+    pub(crate) fn metadata_wire(&self) -> MetadataWire {
+        let mut shared = self.metadata_wire.lock().unwrap_or_else(PoisonError::into_inner);
+        let wire = shared.upgrade().unwrap_or_default();
+        *shared = Arc::downgrade(&wire);
+        wire
     }
 
     /// This snapshot for the proxies that get it as `table`.
@@ -187,6 +210,7 @@ impl Snapshot {
     pub(crate) fn with_tables(&self, table: Arc<XdsResources>, translated: Arc<XdsResources>) -> Self {
         Self {
             envoy: self.envoy,
+            metadata_wire: Arc::clone(&self.metadata_wire),
             metadata: FleetMetadata {
                 translated,
                 ..self.metadata.clone()
@@ -208,6 +232,24 @@ impl Snapshot {
         let found = references
             .entry(key)
             .or_insert_with(|| mentioned_names(resource, clusters).into());
+        Arc::clone(found)
+    }
+
+    /// The clusters of this snapshot that use the endpoints or the secret `name`. Computed once, for all streams.
+    pub(crate) fn clusters_using(&self, kind: ResourceType, name: &Arc<str>) -> Names {
+        let mut references = self.references.lock().unwrap_or_else(PoisonError::into_inner);
+        let clusters = self.table.of(ResourceType::Cluster);
+        let found = references.entry((kind, Arc::clone(name))).or_insert_with(|| {
+            let users: Vec<_> = if kind == ResourceType::Endpoints {
+                clusters.by_usual_name(without_content_hash(name)).collect()
+            } else {
+                clusters
+                    .iter()
+                    .filter(|cluster| may_mention(&cluster.body, name))
+                    .collect()
+            };
+            users.into_iter().map(|cluster| Arc::clone(&cluster.name)).collect()
+        });
         Arc::clone(found)
     }
 
@@ -282,6 +324,9 @@ impl SnapshotCache {
                 .or_insert_with(FleetEntry::empty);
             let was_live = std::mem::replace(&mut fleet.live, true);
 
+            if let Some(current) = fleet.snapshot() {
+                snapshot.metadata_wire = Arc::clone(&current.metadata_wire);
+            }
             let equal = fleet.snapshot().filter(|current| current.table == snapshot.table);
             let is_changed = equal.is_none();
             if let Some(current) = equal {
@@ -455,6 +500,55 @@ mod tests {
         assert_eq!(&*cluster.body, b"1 new");
         assert!(snapshot.annotated().has_versions_of(&table(b"1")));
         assert_eq!(snapshot.published_at, AT);
+    }
+
+    fn with_routes(names: &[&str]) -> Arc<XdsResources> {
+        let mut table = XdsResources::default();
+        for name in names {
+            let routes = Resource::new(*name, name.as_bytes().to_vec());
+            table.of_mut(ResourceType::Route).insert(Arc::new(routes));
+        }
+        Arc::new(table)
+    }
+
+    #[test]
+    fn reports_have_the_acknowledged_version_of_routes_that_share_a_usual_name() {
+        let mut snapshot = Snapshot::new(key(), with_routes(&["r~~00000000000a", "r~~00000000000b"]), AT);
+        snapshot.metadata.translated = with_routes(&["r"]);
+        assert!(snapshot.annotated().has_versions_of(&snapshot.table));
+        assert_eq!(snapshot.annotated().of(ResourceType::Route).len(), 1);
+    }
+
+    #[test]
+    fn reports_have_the_plain_name_of_routes_that_are_sent_with_it() {
+        let mut snapshot = Snapshot::new(key(), with_routes(&["r"]), AT);
+        snapshot.metadata.translated = with_routes(&["r~0123abcd"]);
+        assert_eq!(snapshot.annotated(), &*snapshot.table);
+    }
+
+    #[test]
+    fn metadata_of_a_later_snapshot_reuses_unchanged_resources_only_while_a_stream_needs_it() {
+        const CLUSTER: &str = "httproute/shop/cart/rule/0";
+        let cache = SnapshotCache::new();
+        let publish = |other: &'static [u8]| {
+            let mut resources = XdsResources::clone(&table(other));
+            let body = [&[10, 26], CLUSTER.as_bytes()].concat();
+            let cluster = Arc::new(Resource::new(CLUSTER, body));
+            resources.of_mut(ResourceType::Cluster).insert(cluster);
+            cache.publish(&key(), Arc::new(resources), AT);
+            cache.get(&key()).unwrap()
+        };
+        let rewritten = |snapshot: &Snapshot| {
+            let table = snapshot.table_with_metadata();
+            Arc::clone(table.of(ResourceType::Cluster).by_usual_name(CLUSTER).next().unwrap())
+        };
+
+        let first = publish(b"\x0a\x011");
+        let wire = first.metadata_wire();
+        let cluster = rewritten(&first);
+        assert!(Arc::ptr_eq(&cluster, &rewritten(&publish(b"\x0a\x012"))));
+        drop(wire);
+        assert!(!Arc::ptr_eq(&cluster, &rewritten(&publish(b"\x0a\x013"))));
     }
 
     #[test]

@@ -42,11 +42,12 @@ impl NackedResource {
 
     /// Whether `translation` gave the fleet exactly this version of the resource.
     fn is_in(&self, translation: &PastTranslation) -> bool {
-        let resource = translation
-            .tables
-            .get(&self.ir_key)
-            .and_then(|table| table.of(self.kind).by_usual_name(&self.name).next());
-        resource.is_some_and(|resource| resource.version_info() == self.version)
+        let Some(table) = translation.tables.get(&self.ir_key) else {
+            return false;
+        };
+        // The TCP and QUIC listeners of a port may have route configurations with one usual name.
+        let mut namesakes = table.of(self.kind).by_usual_name(&self.name);
+        namesakes.any(|resource| resource.version_info() == self.version)
     }
 
     /// Whether `other` is a rejection of the same resource, in any version.

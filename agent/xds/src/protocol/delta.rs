@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use bytes::Bytes;
 use envoy_types::pb::envoy::service::discovery::v3::DeltaDiscoveryRequest;
-use gateway_xds::table::{Resource, ResourceType};
+use gateway_xds::table::ResourceType;
 
 use super::preload;
 use super::slots::version::content_version;
-use crate::protocol::stream::{ProxyReply, TypeState, XdsStream};
+use crate::protocol::proxy::known::KnownResource;
+use crate::protocol::proxy::type_state::TypeState;
+use crate::protocol::stream::{ProxyReply, XdsStream};
 
 /// Handles one request for `kind`.
 pub fn on_request(
@@ -18,7 +19,7 @@ pub fn on_request(
     request: &DeltaDiscoveryRequest,
     now: Instant,
 ) -> Option<ProxyReply> {
-    let snapshot = stream.snapshot.clone();
+    let snapshot = stream.proxy.snapshot.clone();
     let (state, is_first) = stream.type_state(kind);
     let change = state.subscription.change(
         kind,
@@ -30,7 +31,7 @@ pub fn on_request(
     if is_first {
         note_initial_versions(state, request);
         if let Some(snapshot) = &snapshot {
-            state.recognise(snapshot.table.of(kind));
+            state.known.recognise(snapshot.table.of(kind));
         }
         // Envoy resets its reconnect backoff only on receiving a message, so an up-to-date proxy gets an empty
         // response. Otherwise each stream that ends without one would double its next reconnect delay (up to 30 s).
@@ -41,7 +42,7 @@ pub fn on_request(
 
     let is_reconnect = is_first && !request.initial_resource_versions.is_empty();
     for name in &change.added {
-        if is_reconnect && state.known.get(name).is_some() {
+        if is_reconnect && state.known.has(name) {
             continue;
         }
         // A name that is asked for again has to be answered again: the client may have forgotten it.
@@ -50,20 +51,25 @@ pub fn on_request(
     }
     if is_reconnect {
         if kind == ResourceType::Cluster {
-            stream.retention.reported = Some(state.known.clone());
+            let clusters = state.known.all().clone();
+            stream.retention.note_reported_clusters(clusters);
         }
-        stream.resumed_at.get_or_insert(now);
+        stream.proxy.resumed_at.get_or_insert(now);
         if kind == ResourceType::Route {
             stream.slots.note_reported_routes(&request.initial_resource_versions);
         }
     }
-    if is_first && kind == ResourceType::Listener {
-        stream.note_reported_listeners(&request.initial_resource_versions);
+    if is_first && kind == ResourceType::Listener && stream.supports_preload {
+        stream
+            .preload
+            .note_reported_listeners(&request.initial_resource_versions);
     }
 
     stream.apply_subscription_change(kind, change);
     if is_first {
-        stream.note_reported_renewals(kind, request);
+        stream.metadata.note_reported(kind);
+        stream.slots.note_reported_renewals(kind, request);
+        stream.follow_renewals();
         stream.catch_up(kind);
     }
 
@@ -76,21 +82,13 @@ pub fn on_request(
 
 /// Records the subscribed resources that the client has from an earlier stream.
 fn note_initial_versions(state: &mut TypeState, request: &DeltaDiscoveryRequest) {
-    state.has_new_initial_versions = true;
     for (name, version) in &request.initial_resource_versions {
         if state.subscription.wants(name) && name != preload::listener::NAME {
-            state.known.insert(Arc::new(held_by_client(name, version)));
+            // A version in another format is from another control plane. 0 differs from ours, so the resource is resent.
+            let version = u64::from_str_radix(content_version(version), 16).unwrap_or(0);
+            state
+                .known
+                .insert(name.as_str().into(), KnownResource::Reported(version));
         }
-    }
-}
-
-/// A placeholder for a resource the client reports having. Its content is known only if its version is the one we would
-/// send ([`TypeState::recognise`]).
-fn held_by_client(name: &str, version: &str) -> Resource {
-    Resource {
-        name: Arc::from(name),
-        // A version in another format is from another control plane. 0 differs from ours, so the resource is resent.
-        version: u64::from_str_radix(content_version(version), 16).unwrap_or(0),
-        body: Bytes::new(),
     }
 }

@@ -1,37 +1,43 @@
 //! Which changes of one type have to wait on an ordered stream (ADS), and until when.
 //!
 //! Clusters and endpoints are never held. A listener or route configuration that mentions a cluster which was sent and
-//! is not acknowledged waits for the acknowledgement: Envoy gives it once the cluster is warm. Every wait for a reply
-//! has a limit, mostly [`StreamOptions::hold_limit`](crate::protocol::stream::StreamOptions::hold_limit).
-//! `retention` says when resources are removed.
+//! is not acknowledged waits for the acknowledgement: Envoy gives it once the cluster is warm. The crate's README lists
+//! each wait and its limit. `retention` says when resources are removed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_xds::message::decode::may_mention;
+use gateway_xds::message::decode::{contents, may_mention};
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
 use gateway_xds::{HASH_MARK, without_content_hash};
 
 use crate::cache::Snapshot;
 use crate::protocol::hold::{Hold, HoldReason};
-use crate::protocol::stream::{RESUME_PAUSE, SentChange, XdsStream};
+use crate::protocol::proxy::known::KnownResource;
+use crate::protocol::proxy::type_state::SentChange;
+use crate::protocol::proxy::{ProxyState, RESUME_PAUSE};
 
 /// How many unready clusters are searched for one by one, before all references of a resource are collected.
 const SEARCHES: usize = 16;
+
+/// The field number of `Cluster.health_checks`.
+const HEALTH_CHECKS: u32 = 8;
 
 /// How long a busy proxy may take to ask for clusters or their endpoints. Until it has, routes to them can only fail.
 pub(super) const BUSY_LIMIT: Duration = Duration::from_mins(2);
 
 /// The waits that apply to one type right now. The default holds nothing.
 #[derive(Default)]
-pub(super) struct PushGate {
+pub(crate) struct PushGate {
     /// Whether the proxy keeps what the snapshot no longer has.
     pub(super) retains: bool,
+    /// What the snapshot no longer has, and the proxy may still request.
+    pub(super) departed: ResourcesOfType,
     /// Clusters that listeners and routes must not rely on yet, each with the hold on an update that mentions it.
     unready: BTreeMap<Arc<str>, Hold>,
     /// A hold on all updates.
-    updates: Option<Hold>,
+    pub(super) updates: Option<Hold>,
     /// A hold on the updates that mention a name with a hash, while it is unknown which clusters the proxy has.
     unreported_clusters: Option<Hold>,
     /// Route configurations that the proxy has in an older version, each with the hold on a listener that returns to it.
@@ -39,16 +45,12 @@ pub(super) struct PushGate {
     /// The route configurations that the proxy has, where a listener may need another one.
     routes: Option<ResourcesOfType>,
     /// By name: the route configurations whose filters aren't in their slots yet, or the listeners that aren't preloaded.
-    unprepared: BTreeMap<Arc<str>, Hold>,
+    pub(super) unprepared: BTreeMap<Arc<str>, Hold>,
 }
 
-impl XdsStream {
-    /// The waits that apply to `kind`.
+impl ProxyState {
+    /// The waits for `kind` that follow from what the proxy has. The stream adds those of its parts.
     pub(super) fn gate(&self, kind: ResourceType, snapshot: &Snapshot, now: Instant) -> PushGate {
-        if !self.options.ordered {
-            return PushGate::default();
-        }
-
         let mut gate = PushGate {
             retains: self.retains(kind),
             ..PushGate::default()
@@ -61,16 +63,26 @@ impl XdsStream {
                 gate.unreported_clusters = self.after_reconnect(BUSY_LIMIT, now);
             }
         }
-        if kind == ResourceType::Route {
-            gate.unprepared.clone_from(&self.slots.holds);
-        }
         if kind == ResourceType::Listener {
-            gate.updates = self.wait_for_metadata(now).or(gate.updates);
-            gate.unprepared = self.wait_for_preload(snapshot);
             gate.outdated_routes = self.outdated_routes(snapshot, now);
-            gate.routes = self.types.get(&ResourceType::Route).map(|state| state.known.clone());
+            gate.routes = self
+                .types
+                .get(&ResourceType::Route)
+                .map(|state| state.known.all().clone());
         }
         gate
+    }
+
+    /// Whether resources of `kind` are retained.
+    fn retains(&self, kind: ResourceType) -> bool {
+        match kind {
+            ResourceType::Cluster => true,
+            ResourceType::Endpoints | ResourceType::Secret | ResourceType::Route => self
+                .types
+                .get(&kind)
+                .is_some_and(|state| !state.subscription.is_wildcard()),
+            ResourceType::Listener | ResourceType::Runtime => false,
+        }
     }
 
     /// A hold until the proxy has replied to the first versions of endpoints and secrets. If it rejects one of them, it
@@ -79,7 +91,7 @@ impl XdsStream {
         for kind in [ResourceType::Endpoints, ResourceType::Secret] {
             let Some(state) = self.types.get(&kind) else { continue };
             for flight in &state.in_flight {
-                let until = flight.sent_at + self.options.hold_limit;
+                let until = flight.sent_at + self.hold_limit;
                 if now < until && flight.items.iter().any(SentChange::is_first_try) {
                     let because = HoldReason::NewResourcesNotAcknowledged(kind);
                     return Some(Hold::on_update(because, Some(until)));
@@ -116,11 +128,7 @@ impl XdsStream {
             return None;
         }
         let because = HoldReason::RoutesNotAcknowledged(Arc::clone(&wanted.name));
-        if routes
-            .known
-            .get(&wanted.name)
-            .is_none_or(|known| known.version != wanted.version)
-        {
+        if routes.known.version(&wanted.name) != Some(wanted.version) {
             // They are sent next, have their own wait, or were rejected.
             return Some(Hold::on_update(because, None));
         }
@@ -136,10 +144,10 @@ impl XdsStream {
         let Some(clusters) = self.types.get(&ResourceType::Cluster) else {
             return unready;
         };
-        let limit = self.options.hold_limit;
+        let limit = self.hold_limit;
 
         // Envoy ACKs no cluster while any is warming. Once one is stuck, a missing ACK proves nothing about the others,
-        // so the ACK of their endpoints is used instead.
+        // so the ACK of their endpoints is used instead. That comes before the first health check.
         let is_any_stuck = clusters.in_flight.iter().any(|flight| now >= flight.sent_at + limit);
         for flight in &clusters.in_flight {
             let is_overdue = now >= flight.sent_at + limit;
@@ -147,9 +155,11 @@ impl XdsStream {
             if now >= until {
                 continue;
             }
-            for update in flight.items.iter().filter(|item| item.after.is_some()) {
+            for update in flight.items.iter().filter_map(|item| item.after.as_ref()) {
                 let is_given_up = is_overdue && !self.has_namesake(&update.name);
-                if is_given_up || (is_any_stuck && self.has_endpoints(snapshot, &update.name)) {
+                let trusts_endpoints =
+                    is_overdue || (is_any_stuck && contents(&update.body, HEALTH_CHECKS).next().is_none());
+                if is_given_up || (trusts_endpoints && self.has_endpoints(snapshot, &update.name)) {
                     continue;
                 }
                 let because = HoldReason::ClusterNotAcknowledged(Arc::clone(&update.name));
@@ -160,16 +170,21 @@ impl XdsStream {
         // The proxy keeps its last good routes while it rejects the replacement of a cluster. A new cluster is not waited
         // for: requests to it fail, but all other changes to the route configuration take effect.
         for name in clusters.rejected.keys() {
-            if clusters.known.get(name).is_none() && self.has_namesake(name) {
+            if !clusters.known.has(name) && self.has_namesake(name) {
                 let because = HoldReason::ClusterRejected(Arc::clone(name));
                 unready.insert(Arc::clone(name), Hold::on_update(because, None));
             }
         }
 
-        for name in self.clusters_with_rejected_parts(snapshot) {
-            if self.has_namesake(name) {
-                let because = HoldReason::ClusterRejected(Arc::clone(name));
-                unready.insert(Arc::clone(name), Hold::on_update(because, None));
+        // It acknowledges a cluster whose first endpoints or secrets it has rejected, and fails its requests.
+        for kind in [ResourceType::Endpoints, ResourceType::Secret] {
+            for part in self.never_accepted(kind) {
+                for name in snapshot.clusters_using(kind, part).iter() {
+                    if self.has_namesake(name) {
+                        let because = HoldReason::ClusterPartRejected(Arc::clone(name), kind);
+                        unready.insert(Arc::clone(name), Hold::on_update(because, None));
+                    }
+                }
             }
         }
 
@@ -177,7 +192,7 @@ impl XdsStream {
         for group in &clusters.suspects {
             let until = group.since + limit;
             for name in &group.names {
-                if now < until && clusters.known.get(name).is_none() {
+                if now < until && !clusters.known.has(name) {
                     let because = HoldReason::ClusterRejected(Arc::clone(name));
                     unready.insert(Arc::clone(name), Hold::on_update(because, Some(until)));
                 }
@@ -186,25 +201,11 @@ impl XdsStream {
         unready
     }
 
-    /// The clusters whose first endpoints or secrets the proxy has rejected. It acknowledges them all the same, and fails
-    /// their requests.
-    fn clusters_with_rejected_parts<'s>(&self, snapshot: &'s Snapshot) -> Vec<&'s Arc<str>> {
-        let clusters = snapshot.table.of(ResourceType::Cluster);
-        let mut found = Vec::new();
-        for endpoints in self.never_accepted(ResourceType::Endpoints) {
-            found.extend(clusters.by_usual_name(without_content_hash(endpoints)));
-        }
-        for secret in self.never_accepted(ResourceType::Secret) {
-            found.extend(clusters.iter().filter(|cluster| may_mention(&cluster.body, secret)));
-        }
-        found.into_iter().map(|cluster| &cluster.name).collect()
-    }
-
     /// The resources of `kind` that the proxy has rejected, and has in no other version.
     fn never_accepted(&self, kind: ResourceType) -> impl Iterator<Item = &Arc<str>> {
         self.types.get(&kind).into_iter().flat_map(|state| {
             let rejected = state.rejected.keys();
-            rejected.filter(|name| state.known.get(name).is_none())
+            rejected.filter(|name| !state.known.has(name))
         })
     }
 
@@ -221,7 +222,7 @@ impl XdsStream {
         let Some(endpoints) = self.types.get(&ResourceType::Endpoints) else {
             return false;
         };
-        endpoints.known.get(name).is_some() && !endpoints.requested.contains(name) && !endpoints.is_in_flight(name)
+        endpoints.known.has(name) && !endpoints.requested.contains(name) && !endpoints.is_in_flight(name)
     }
 }
 
@@ -232,7 +233,7 @@ impl PushGate {
         snapshot: &Snapshot,
         kind: ResourceType,
         resource: &Resource,
-        older: Option<&Arc<Resource>>,
+        older: Option<&KnownResource>,
     ) -> Option<Hold> {
         if let Some(hold) = self.updates.as_ref().or(self.unprepared.get(&resource.name)) {
             return Some(hold.clone());
@@ -243,7 +244,7 @@ impl PushGate {
             return Some(hold.clone());
         }
         for (routes, hold) in &self.outdated_routes {
-            if may_mention(&resource.body, routes) && older.is_none_or(|older| !may_mention(&older.body, routes)) {
+            if may_mention(&resource.body, routes) && !older.is_some_and(|older| has_routes(older, routes)) {
                 return Some(hold.clone());
             }
         }
@@ -285,4 +286,14 @@ impl PushGate {
         let clusters = snapshot.clusters_of(kind, resource);
         clusters.iter().find_map(|cluster| self.unready.get(cluster))
     }
+}
+
+/// Whether `listener` is known to request the route configuration `routes`.
+fn has_routes(listener: &KnownResource, routes: &str) -> bool {
+    let KnownResource::Sent(listener) = listener else {
+        return false;
+    };
+    // A plain name is also that of the listener or its filter chain, which may request the routes with a hash.
+    let with_hash = format!("{routes}~");
+    may_mention(&listener.body, routes) && memchr::memmem::find(&listener.body, with_hash.as_bytes()).is_none()
 }

@@ -14,7 +14,7 @@ pub struct Hold {
     pub removal: bool,
     /// What it waits for.
     pub because: HoldReason,
-    /// When the wait ends at the latest; `None` if only a content change ends it.
+    /// When the wait ends at the latest; `None` if it has no limit. The ledger shows every hold.
     pub until: Option<Instant>,
 }
 
@@ -45,6 +45,8 @@ pub enum HoldReason {
     ClusterNotAcknowledged(Arc<str>),
     /// It uses a cluster that was rejected and doesn't exist in the proxy.
     ClusterRejected(Arc<str>),
+    /// It uses a cluster whose first endpoints or secret the proxy rejected. The cluster that it replaces keeps serving.
+    ClusterPartRejected(Arc<str>, ResourceType),
     /// The proxy hasn't accepted this version of the listener's new route configuration.
     RoutesNotAcknowledged(Arc<str>),
     /// The proxy hasn't requested the listener's new routes or secrets yet.
@@ -59,6 +61,8 @@ pub enum HoldReason {
     AddressInUse(Arc<str>),
     /// The routes need this filter, which the proxy doesn't have in a slot yet.
     FilterNotAcknowledged(Arc<str>),
+    /// The proxy hasn't requested the slots of the routes yet, or too few of them can be reused yet.
+    NoFreeSlots,
     /// The listener may read metadata, which the proxy's resources of this type don't have yet.
     MetadataNotAcknowledged(ResourceType),
 }
@@ -68,6 +72,10 @@ impl fmt::Display for HoldReason {
         match self {
             Self::ClusterNotAcknowledged(name) => write!(f, "cluster {name} is not acknowledged yet"),
             Self::ClusterRejected(name) => write!(f, "cluster {name} was rejected"),
+            Self::ClusterPartRejected(name, kind) => {
+                write!(f, "the proxy rejected the {} of cluster {name}", kind.label())
+            }
+            Self::NoFreeSlots => f.write_str("the proxy has no free slots for its filters yet"),
             Self::RoutesNotAcknowledged(name) => {
                 write!(
                     f,

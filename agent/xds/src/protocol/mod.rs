@@ -9,6 +9,7 @@ pub mod hold;
 pub(crate) mod metadata;
 mod names;
 mod preload;
+mod proxy;
 pub mod push;
 pub mod references;
 pub mod rejection;

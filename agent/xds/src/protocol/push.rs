@@ -1,19 +1,21 @@
 //! What goes out next on a stream: make before break. `gate.rs` says what has to wait.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use gateway_xds::HASH_MARK;
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
 
 use crate::cache::Snapshot;
-use crate::protocol::addresses::{AddressConflicts, address_conflicts};
 use crate::protocol::gate::PushGate;
-use crate::protocol::hold::{Hold, HoldReason};
+use crate::protocol::preload::delivery::PreloadChange;
+use crate::protocol::preload::listener::NAME as PRELOAD_NAME;
+use crate::protocol::proxy::changes::ReadyChanges;
+use crate::protocol::proxy::known::KnownResource;
+use crate::protocol::proxy::type_state::{InFlightResponse, RetentionPhase, SentChange};
 use crate::protocol::references::mentioned;
 use crate::protocol::rejection::secrets::with_new_hash;
-use crate::protocol::stream::{InFlightResponse, RetentionPhase, SentChange, TypeState, XdsStream, XdsVariant};
+use crate::protocol::stream::{XdsStream, XdsVariant};
 
 /// A response to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,72 +34,152 @@ pub struct Push {
     pub version_suffixes: BTreeMap<Arc<str>, String>,
 }
 
-/// The changes of one type that can be sent now.
-#[derive(Default)]
-struct ReadyChanges {
-    updates: Vec<Arc<Resource>>,
-    removals: Vec<Arc<str>>,
-}
-
 impl XdsStream {
     /// The next response, if anything can be sent now. Call until it returns `None`, after every request, every
     /// snapshot and at [`Self::next_deadline`].
     pub fn poll(&mut self, now: Instant) -> Option<Push> {
-        for state in self.types.values_mut() {
+        // First the timers that change what is to be sent.
+        for state in self.proxy.types.values_mut() {
             state.retry_due(now);
         }
         self.follow_startup(now);
-        self.follow_readers(now);
+        self.follow_metadata(now);
 
-        // A round that sends nothing may still settle names that another type waits for, so it is repeated.
+        // Then the types, each before those that refer to it. A round that sends nothing may still settle names that
+        // another type waits for, so it is repeated.
         loop {
             let dirty_before = self.dirty_count();
             for kind in ResourceType::ALL {
-                if kind == ResourceType::Route {
-                    self.fill_slots(now);
-                    if self.renew_full_slots() {
-                        return self.poll(now);
-                    }
+                // Filters wait for their clusters, and routes for their filters. New slots change the listeners.
+                if kind == ResourceType::Route && self.fill_slots(now) {
+                    return self.poll(now);
                 }
                 if let Some(push) = self.push(kind, now) {
                     return Some(push);
                 }
             }
+            // Retention needs to know which listeners and routes are held, so it comes when that no longer changes.
             if self.dirty_count() == dirty_before && !self.follow_retention(now) {
                 break;
             }
         }
-        if let Some((kind, updates)) = self.gauge_refresh(now) {
-            return self.push_briefly(kind, updates, now);
-        }
 
-        if let Some(snapshot) = &self.snapshot
-            && self.is_quiet()
-        {
-            snapshot.mark_applied();
+        // Last, what only a quiet stream does.
+        self.departed.advance(&self.proxy, self.slots.awaits_reply(), now);
+        self.gauges.follow_writers(&self.proxy, now);
+        if !self.is_quiet() {
+            return None;
         }
+        if let Some(clusters) = self.proxy.types.get_mut(&ResourceType::Cluster) {
+            let revived = std::mem::take(&mut clusters.revived);
+            if let Some((kind, updates)) = self.gauges.refresh(&self.proxy, revived) {
+                return self.push_briefly(kind, updates, now);
+            }
+        }
+        self.proxy.snapshot.as_ref()?.mark_applied();
         None
+    }
+
+    /// The response that must come before the first listeners of a starting proxy.
+    pub(crate) fn delay_start(&mut self, now: Instant) -> Option<Push> {
+        let change = self.preload.delay_start(&self.proxy, now)?;
+        self.push_preload(change)
+    }
+
+    /// The next change of the preload listener. Call it when [`Self::poll`] has nothing.
+    pub(crate) fn poll_preload(&mut self, now: Instant) -> Option<Push> {
+        let change = self.preload.next_change(&self.proxy, now)?;
+        self.push_preload(change)
+    }
+
+    fn push_preload(&mut self, change: PreloadChange) -> Option<Push> {
+        let listener = match change {
+            PreloadChange::Set(listener) => Some(listener),
+            PreloadChange::Remove => None,
+        };
+        let push = self.extra_push(ResourceType::Listener, PRELOAD_NAME, listener)?;
+        self.preload.note_sent(&push.nonce);
+        Some(push)
+    }
+
+    fn follow_metadata(&mut self, now: Instant) {
+        if let Some(published) = &self.published
+            && self.metadata.examine_reported(&self.proxy, published)
+        {
+            self.serve_published();
+        }
+        if self.metadata.advance(&self.proxy, now) {
+            self.serve_published();
+        }
+    }
+
+    /// Advances the slots. Returns whether the proxy is to have other listeners now.
+    fn fill_slots(&mut self, now: Instant) -> bool {
+        let rebound = self.slots.fill(&self.proxy, now);
+        if let Some(routes) = self.proxy.types.get_mut(&ResourceType::Route) {
+            for name in rebound {
+                routes.resend(name);
+            }
+        }
+        self.slots.renew_full() && self.follow_renewals()
+    }
+
+    /// Advances the retained clusters. Returns whether one is to be removed.
+    fn follow_retention(&mut self, now: Instant) -> bool {
+        let mut has_expired = false;
+        for (name, phase) in self.retention.advance(&self.proxy, &self.slots, now) {
+            if matches!(phase, RetentionPhase::Draining(_)) {
+                self.gauges.note_writer(&self.proxy, &name);
+            }
+            let Some(clusters) = self.proxy.types.get_mut(&ResourceType::Cluster) else {
+                break;
+            };
+            if phase == RetentionPhase::Expired {
+                has_expired = true;
+                clusters.dirty.insert(Arc::clone(&name));
+            }
+            clusters.retained.insert(name, phase);
+        }
+        has_expired
+    }
+
+    /// The waits that apply to `kind`, with those of all parts.
+    fn gate(&mut self, kind: ResourceType, snapshot: &Snapshot, now: Instant) -> PushGate {
+        if !self.options.ordered {
+            return PushGate::default();
+        }
+        let mut gate = self.proxy.gate(kind, snapshot, now);
+        gate.departed = self.departed.of(kind);
+        if kind == ResourceType::Route {
+            gate.unprepared.clone_from(self.slots.holds());
+        } else if kind == ResourceType::Listener {
+            gate.updates = self.metadata.hold(&self.proxy, now).or(gate.updates);
+            if self.supports_preload {
+                gate.unprepared = self.preload.holds(&self.proxy, snapshot);
+            }
+        }
+        gate
     }
 
     /// Resends the clusters that keep a starting proxy from listening.
     fn follow_startup(&mut self, now: Instant) {
-        let Some(clusters) = self.types.get_mut(&ResourceType::Cluster) else {
+        let Some(clusters) = self.proxy.types.get_mut(&ResourceType::Cluster) else {
             return;
         };
-        let is_acknowledged = self.snapshot.is_some() && !clusters.owes_response && clusters.in_flight.is_empty();
-        for name in self.startup.advance(&clusters.known, is_acknowledged, now) {
+        let is_acknowledged = self.proxy.snapshot.is_some() && !clusters.owes_response && clusters.in_flight.is_empty();
+        for name in self.startup.advance(clusters.known.all(), is_acknowledged, now) {
             clusters.resend(name);
         }
     }
 
     fn dirty_count(&self) -> usize {
-        self.types.values().map(|state| state.dirty.len()).sum()
+        self.proxy.types.values().map(|state| state.dirty.len()).sum()
     }
 
     /// Decides which changes of `kind` can be sent now, and records them as in flight.
     fn push(&mut self, kind: ResourceType, now: Instant) -> Option<Push> {
-        let snapshot = Arc::clone(self.snapshot.as_ref()?);
-        let state = self.types.get_mut(&kind)?;
+        let snapshot = Arc::clone(self.proxy.snapshot.as_ref()?);
+        let state = self.proxy.types.get_mut(&kind)?;
         if state.dirty.is_empty() && !state.owes_response {
             state.held.clear();
             state.known.share(snapshot.table.of(kind));
@@ -113,7 +195,7 @@ impl XdsStream {
 
         let gate = self.gate(kind, &snapshot, now);
         let variant = self.options.variant;
-        let state = self.types.get_mut(&kind)?;
+        let state = self.proxy.types.get_mut(&kind)?;
         let mut changes = state.classify_dirty(kind, &snapshot, &gate, variant);
         let mut moved_listeners = Vec::new();
         if kind == ResourceType::Listener {
@@ -130,7 +212,7 @@ impl XdsStream {
         let published = Arc::clone(self.published.as_ref()?);
         let push = self.commit(kind, published.table.of(kind), changes, now);
         // The listeners that were removed first are sent again, at their new addresses.
-        self.types.get_mut(&kind)?.dirty.extend(moved_listeners);
+        self.proxy.types.get_mut(&kind)?.dirty.extend(moved_listeners);
         push
     }
 
@@ -140,14 +222,14 @@ impl XdsStream {
         let names: Vec<_> = updates.iter().map(|update| Arc::clone(&update.name)).collect();
         let removals = Vec::new();
         let push = self.commit(kind, published.table.of(kind), ReadyChanges { updates, removals }, now);
-        self.types.get_mut(&kind)?.dirty.extend(names);
+        self.proxy.types.get_mut(&kind)?.dirty.extend(names);
         push
     }
 
     /// A response that sets or removes the listener or cluster `name`, which no snapshot has. It isn't recorded, so its
     /// reply is [stale](super::stream::ProxyReply::Stale). `None` if it has to wait.
     pub(crate) fn extra_push(&mut self, kind: ResourceType, name: &str, resource: Option<Resource>) -> Option<Push> {
-        let state = self.types.get(&kind)?;
+        let state = self.proxy.types.get(&kind)?;
         let mut resources = Vec::new();
         let mut removals = Vec::new();
         match self.options.variant {
@@ -157,7 +239,7 @@ impl XdsStream {
             XdsVariant::Sotw if state.owes_response || state.resumes.is_some() || !state.in_flight.is_empty() => {
                 return None;
             }
-            XdsVariant::Sotw => resources.extend(state.known.iter().cloned()),
+            XdsVariant::Sotw => resources.extend(state.known.all().iter().cloned()),
         }
         resources.extend(resource.map(Arc::new));
 
@@ -165,7 +247,7 @@ impl XdsStream {
         Some(Push {
             kind,
             nonce: self.responses.to_string(),
-            version_info: state.known.version_info(),
+            version_info: state.known.all().version_info(),
             resources,
             removals,
             version_suffixes: BTreeMap::new(),
@@ -182,13 +264,12 @@ impl XdsStream {
     ) -> Option<Push> {
         let is_delta = self.options.variant == XdsVariant::Delta;
         let carries_all_resources = !is_delta && kind.is_wildcard_by_default();
-        let needs_new_hashes = kind == ResourceType::Secret && self.may_have_rejected_secret();
-        let state = self.types.get_mut(&kind)?;
+        let needs_new_hashes = kind == ResourceType::Secret && self.proxy.may_have_rejected_secret();
+        let state = self.proxy.types.get_mut(&kind)?;
 
         let items = state.apply_changes(&changes);
         if kind == ResourceType::Listener && self.options.ordered {
-            let replaced = items.iter().filter_map(|item| item.before.clone());
-            self.retention.replaced_listeners.extend(replaced);
+            self.retention.note_replaced_listeners(&items);
         }
         let ReadyChanges { updates, removals } = changes;
         if !is_delta && !carries_all_resources && updates.is_empty() && !state.owes_response {
@@ -203,10 +284,10 @@ impl XdsStream {
             version_info: if is_delta {
                 table.version_info()
             } else {
-                state.known.version_info()
+                state.known.all().version_info()
             },
             resources: if carries_all_resources {
-                state.known.iter().cloned().collect()
+                state.known.all().iter().cloned().collect()
             } else {
                 updates
             },
@@ -225,17 +306,24 @@ impl XdsStream {
                 *secret = Arc::new(with_new_hash(secret));
             }
         }
-        let secret_users: Vec<_> = items.iter().filter_map(|item| replaces_unknown(kind, item)).collect();
+        let secret_users: Vec<_> = items.iter().filter_map(|item| replaces_reported(kind, item)).collect();
 
-        state.record_in_flight(&push, items, now);
+        state.owes_response = false;
+        state.last_nonce.clone_from(&push.nonce);
+        state.in_flight.push_back(InFlightResponse {
+            nonce: push.nonce.clone(),
+            version: push.version_info.clone(),
+            sent_at: now,
+            items,
+        });
         if kind == ResourceType::Route {
-            push.version_suffixes = self.bind_routes(&mut push.resources);
+            push.version_suffixes = self.slots.bind_routes(&self.proxy, &mut push.resources);
         } else if kind == ResourceType::Listener {
-            push.version_suffixes = self.renewal_suffixes(&push.resources);
+            push.version_suffixes = self.slots.renewal_suffixes(&push.resources);
         }
         self.send_again(ResourceType::Endpoints, &warming_clusters);
         self.send_again(ResourceType::Secret, &secret_users);
-        self.has_replaced_unknown |= !secret_users.is_empty();
+        self.has_replaced_reported |= !secret_users.is_empty();
         Some(push)
     }
 
@@ -248,11 +336,12 @@ impl XdsStream {
     /// The same holds for secrets when their config source changes, as between versions of Envoy Gateway that differ in
     /// `initial_fetch_timeout`: Envoy makes a new provider for the same name, and doesn't subscribe again.
     fn send_again(&mut self, kind: ResourceType, users: &[Arc<Resource>]) {
-        let Some(snapshot) = &self.snapshot else { return };
-        let Some(state) = self.types.get_mut(&kind) else { return };
+        let Some(snapshot) = &self.proxy.snapshot else { return };
+        let Some(state) = self.proxy.types.get_mut(&kind) else {
+            return;
+        };
         for user in users {
-            let known_name = |name: &str| state.known.get(name).map(|resource| Arc::clone(&resource.name));
-            for name in mentioned(&user.body, known_name) {
+            for name in mentioned(&user.body, |name| state.known.shared_name(name)) {
                 if snapshot.table.of(kind).get(&name).is_some() {
                     state.resend(name);
                 }
@@ -265,7 +354,7 @@ impl XdsStream {
         match kind {
             ResourceType::Endpoints => self.resend_endpoints_of_warming_clusters(),
             // The proxy may have acknowledged what waits for a secret, so all that it has are resent.
-            ResourceType::Secret if self.has_replaced_unknown => self.resend_all_secrets(),
+            ResourceType::Secret if self.has_replaced_reported => self.resend_all_secrets(),
             _ => {}
         }
     }
@@ -273,7 +362,7 @@ impl XdsStream {
     /// A reconnecting proxy is sent clusters before it reports which endpoints it has, and still waits for their
     /// endpoints. It ACKs no cluster while one is warming, so only unacknowledged clusters can be waiting.
     fn resend_endpoints_of_warming_clusters(&mut self) {
-        let Some(clusters) = self.types.get(&ResourceType::Cluster) else {
+        let Some(clusters) = self.proxy.types.get(&ResourceType::Cluster) else {
             return;
         };
         let unacknowledged: Vec<_> = clusters
@@ -284,11 +373,16 @@ impl XdsStream {
     }
 
     fn resend_all_secrets(&mut self) {
-        let Some(snapshot) = &self.snapshot else { return };
-        let Some(secrets) = self.types.get_mut(&ResourceType::Secret) else {
+        let Some(snapshot) = &self.proxy.snapshot else { return };
+        let Some(secrets) = self.proxy.types.get_mut(&ResourceType::Secret) else {
             return;
         };
-        let names: Vec<_> = secrets.known.iter().map(|secret| Arc::clone(&secret.name)).collect();
+        let names: Vec<_> = secrets
+            .known
+            .all()
+            .iter()
+            .map(|secret| Arc::clone(&secret.name))
+            .collect();
         for name in names {
             if snapshot.table.of(ResourceType::Secret).get(&name).is_some() {
                 secrets.resend(name);
@@ -298,235 +392,14 @@ impl XdsStream {
 }
 
 /// The new version of a resource that can refer to secrets, if the proxy got the old one on an earlier stream.
-fn replaces_unknown(kind: ResourceType, item: &SentChange) -> Option<Arc<Resource>> {
+fn replaces_reported(kind: ResourceType, item: &SentChange) -> Option<Arc<Resource>> {
     let uses_secrets = matches!(
         kind,
         ResourceType::Listener | ResourceType::Cluster | ResourceType::Route
     );
-    let is_from_earlier_stream = item.before.as_ref().is_some_and(|before| before.body.is_empty());
-    if uses_secrets && is_from_earlier_stream {
+    if uses_secrets && matches!(item.before, Some(KnownResource::Reported(_))) {
         item.after.clone()
     } else {
         None
-    }
-}
-
-impl TypeState {
-    /// Splits the dirty resources into updates and removals that can be sent now, and changes that are held. Clears
-    /// those that need no change.
-    fn classify_dirty(
-        &mut self,
-        kind: ResourceType,
-        snapshot: &Snapshot,
-        gate: &PushGate,
-        variant: XdsVariant,
-    ) -> ReadyChanges {
-        let mut changes = ReadyChanges::default();
-        self.held.clear();
-
-        let dirty: Vec<Arc<str>> = self.dirty.iter().cloned().collect();
-        for name in dirty {
-            let is_requested = self.requested.contains(&name);
-            let known_version = self.known.get(&name).map(|known| known.version);
-
-            if let Some(wanted) = snapshot.table.of(kind).get(&name)
-                && self.subscription.wants(&name)
-            {
-                if self.retained.remove(&name).is_some() && kind == ResourceType::Cluster {
-                    self.revived.insert(Arc::clone(&name));
-                }
-                let is_rejected = self
-                    .rejected
-                    .get(&name)
-                    .is_some_and(|rejected| rejected.blocks(wanted.version));
-                if is_rejected {
-                    self.settle(&name);
-                } else if !is_requested && known_version == Some(wanted.version) {
-                    self.rejected.remove(&name);
-                    self.settle(&name);
-                } else if let Some(hold) = gate.holds_update(snapshot, kind, wanted, self.known.get(&name)) {
-                    self.held.insert(name, hold);
-                } else {
-                    changes.updates.push(Arc::clone(wanted));
-                }
-            } else if known_version.is_some() {
-                // The proxy has a resource that the snapshot doesn't.
-                if gate.retains && !is_requested && self.retained.get(&name) != Some(&RetentionPhase::Expired) {
-                    self.rejected.remove(&name);
-                    self.settle(&name);
-                    self.retained.entry(name).or_insert(RetentionPhase::InUse);
-                } else {
-                    changes.removals.push(name);
-                }
-            } else {
-                self.rejected.remove(&name);
-                self.retained.remove(&name);
-                if is_requested && variant == XdsVariant::Delta {
-                    // Report that the resource doesn't exist, so that the proxy doesn't wait for it until its timeout.
-                    changes.removals.push(name);
-                } else {
-                    self.settle(&name);
-                }
-            }
-        }
-        changes
-    }
-
-    /// The accepted endpoints that rebuilt clusters wait for, if they have to go ahead of endpoints that may be rejected.
-    /// After any rejection, Envoy replaces each cluster that is still waiting by one without endpoints.
-    fn endpoints_to_warm_with(&self, table: &ResourcesOfType) -> Vec<Arc<Resource>> {
-        let mut accepted = Vec::new();
-        for name in &self.requested {
-            if let Some(known) = self.known.get(name)
-                && let Some(wanted) = table.get(name)
-                && !known.body.is_empty()
-                // Without a hash in the name, the new cluster may need the new endpoints.
-                && (known.version == wanted.version || name.contains(HASH_MARK))
-            {
-                accepted.push(Arc::clone(known));
-            }
-        }
-        let is_changed = |name: &Arc<str>| {
-            let version_in = |resources: &ResourcesOfType| resources.get(name).map(|resource| resource.version);
-            self.subscription.wants(name) && version_in(table).is_some() && version_in(table) != version_in(&self.known)
-        };
-        if accepted.is_empty() || !self.dirty.iter().any(is_changed) {
-            return Vec::new();
-        }
-        let in_flight: BTreeSet<&str> = self.changes_in_flight().map(|change| &*change.name).collect();
-        accepted.retain(|known| !in_flight.contains(&*known.name));
-        accepted
-    }
-
-    fn has_held_update(&self) -> bool {
-        self.held.values().any(|hold| !hold.removal)
-    }
-
-    /// Holds the removals of listeners while an update is held. One listener may take over another's address, so the
-    /// removal and the addition go in one response.
-    fn hold_listener_removals(&mut self, changes: &mut ReadyChanges) {
-        if changes.removals.is_empty() || !self.has_held_update() {
-            return;
-        }
-        let until = self.held.values().filter_map(|hold| hold.until).min();
-
-        // A listener from an earlier stream may have any address, so all updates wait for its removal.
-        let is_from_earlier_stream = |name: &str| self.known.get(name).is_some_and(|known| known.body.is_empty());
-        if let Some(holder) = changes.removals.iter().find(|name| is_from_earlier_stream(name)) {
-            let hold = Hold::on_update(HoldReason::AddressInUse(Arc::clone(holder)), until);
-            for update in changes.updates.drain(..) {
-                self.held.insert(Arc::clone(&update.name), hold.clone());
-            }
-        }
-
-        for name in changes.removals.drain(..) {
-            self.held
-                .insert(name, Hold::on_removal(HoldReason::AdditionsWait, until));
-        }
-    }
-
-    /// Turns the updates of listeners whose addresses others take into removals, and returns their names. Listeners
-    /// whose address isn't free yet are held.
-    fn clear_addresses(&mut self, changes: &mut ReadyChanges) -> Vec<Arc<str>> {
-        let ReadyChanges { updates, removals } = changes;
-        let AddressConflicts { remove_first, wait } = address_conflicts(&self.known, updates, removals);
-
-        for (name, holder) in wait {
-            let until = self.held.get(&holder).and_then(|hold| hold.until);
-            updates.retain(|update| update.name != name);
-            self.held
-                .insert(name, Hold::on_update(HoldReason::AddressInUse(holder), until));
-        }
-
-        updates.retain(|update| !remove_first.contains(&update.name));
-        removals.extend(remove_first.iter().cloned());
-        remove_first
-    }
-
-    /// Keeps suspects out of the updates while there is anything else to send, then lets one group through, so that a
-    /// second rejection can only be about that group.
-    fn isolate_suspects(&mut self, changes: &mut ReadyChanges, variant: XdsVariant) {
-        self.suspects
-            .retain(|group| group.names.iter().any(|name| self.dirty.contains(name)));
-        if self.suspects.is_empty() {
-            return;
-        }
-
-        let ReadyChanges { updates, removals } = changes;
-        let has_other_changes =
-            !removals.is_empty() || updates.iter().any(|update| self.suspect_group(update).is_none());
-        // A SotW client answers only the latest response, so two groups must not be in flight together.
-        let awaits_reply = variant == XdsVariant::Sotw && !self.in_flight.is_empty();
-        if has_other_changes || awaits_reply {
-            updates.retain(|update| self.suspect_group(update).is_none());
-        } else {
-            let first_group = updates.iter().filter_map(|update| self.suspect_group(update)).min();
-            updates.retain(|update| self.suspect_group(update) == first_group);
-        }
-    }
-
-    /// The index of the group of suspects that `resource` is in, if any.
-    fn suspect_group(&self, resource: &Resource) -> Option<usize> {
-        self.suspects
-            .iter()
-            .position(|group| group.names.contains(&resource.name))
-    }
-
-    /// Updates `known` as if the proxy had accepted `changes`. Returns what is needed to undo that after a NACK.
-    fn apply_changes(&mut self, ReadyChanges { updates, removals }: &ReadyChanges) -> Vec<SentChange> {
-        let mut items = Vec::with_capacity(updates.len().saturating_add(removals.len()));
-
-        for resource in updates {
-            let name = Arc::clone(&resource.name);
-            self.settle(&name);
-            let rejections = match self.rejected.remove(&name) {
-                Some(rejected) if rejected.version == resource.version => rejected.times,
-                _ => 0,
-            };
-            let before = self.known.get(&name).cloned();
-            self.known.insert(Arc::clone(resource));
-            items.push(SentChange {
-                name,
-                before,
-                after: Some(Arc::clone(resource)),
-                rejections,
-            });
-        }
-
-        for name in removals {
-            self.settle(name);
-            self.rejected.remove(name);
-            self.retained.remove(name);
-            let before = self.known.get(name).cloned();
-            self.known.remove(name);
-            items.push(SentChange {
-                name: Arc::clone(name),
-                before,
-                after: None,
-                rejections: 0,
-            });
-        }
-        items
-    }
-
-    /// Records that `push`, which makes the changes `items`, waits for its ACK or NACK.
-    fn record_in_flight(&mut self, push: &Push, items: Vec<SentChange>, now: Instant) {
-        self.owes_response = false;
-        self.last_nonce.clone_from(&push.nonce);
-        self.in_flight.push_back(InFlightResponse {
-            nonce: push.nonce.clone(),
-            version: push.version_info.clone(),
-            sent_at: now,
-            items,
-        });
-    }
-
-    /// Nothing has to be done about `name` any more.
-    fn settle(&mut self, name: &Arc<str>) {
-        self.dirty.remove(name);
-        self.requested.remove(name);
-        for group in &mut self.suspects {
-            group.names.remove(name);
-        }
     }
 }

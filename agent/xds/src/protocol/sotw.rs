@@ -6,6 +6,7 @@ use std::time::Instant;
 use envoy_types::pb::envoy::service::discovery::v3::DiscoveryRequest;
 use gateway_xds::table::ResourceType;
 
+use crate::protocol::proxy::ProxyState;
 use crate::protocol::stream::{ProxyReply, XdsStream};
 
 /// Handles one request for `kind`.
@@ -31,7 +32,7 @@ pub fn on_request(
         }
         state.owes_response |= change.wildcard_began;
         stream.apply_subscription_change(kind, change);
-        stream.resume(kind);
+        resume(&mut stream.proxy, kind);
         if is_first {
             stream.catch_up(kind);
         }
@@ -45,14 +46,12 @@ pub fn on_request(
     Some(stream.on_reply(kind, &request.response_nonce, error, now))
 }
 
-impl XdsStream {
-    /// Sends nothing to a client that reconnects with the current version of the whole type.
-    fn resume(&mut self, kind: ResourceType) {
-        let Some(snapshot) = self.snapshot.clone() else { return };
-        if let Some(state) = self.types.get_mut(&kind)
-            && state.resumes.is_some()
-        {
-            state.compare_all(snapshot.table.of(kind));
-        }
+/// Sends nothing to a client that reconnects with the current version of the whole type.
+fn resume(proxy: &mut ProxyState, kind: ResourceType) {
+    if let Some(snapshot) = &proxy.snapshot
+        && let Some(state) = proxy.types.get_mut(&kind)
+        && state.resumes.is_some()
+    {
+        state.compare_all(snapshot.table.of(kind));
     }
 }

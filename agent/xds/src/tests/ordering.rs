@@ -395,3 +395,15 @@ fn no_listener_is_added_before_the_removal_of_one_from_an_earlier_stream() {
     assert!(sent.iter().all(|line| !line.starts_with("listener")), "{sent:?}");
     assert_eq!(client.ack(Cluster), ["listener +b +tcp -a"]);
 }
+
+#[test]
+fn removal_is_sent_again_if_the_proxy_could_not_decode_the_update_beside_it() {
+    let mut client = settled(XdsVariant::Delta, &["listener a 1", "listener b 1"]);
+    assert_eq!(client.publish(&["listener a 2"]), ["listener +a -b"]);
+    assert_eq!(
+        client.nack(Listener, "Proto constraint validation failed"),
+        ["listener -b"]
+    );
+    assert_eq!(client.ack(Listener), NONE);
+    assert_eq!(client.names_of(Listener), "a");
+}

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, RETENTION, Route, table};
+use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, RETENTION, Route, Secret, table};
 use super::ordering::settled;
 use crate::protocol::metadata::DRAIN_MARGIN;
 use crate::protocol::retention::SPARE_CLUSTERS;
@@ -90,12 +90,54 @@ fn undone_listener_waits_for_its_routes_also_after_a_reconnect() {
 }
 
 #[test]
+fn listener_that_changes_to_routes_with_its_own_name_waits_for_them() {
+    let mut proxy = settled(XdsVariant::Delta, &["listener l l l~1", "route l~1 1"]);
+    proxy.subscribe(Route, &["l"]);
+    proxy.ack_all();
+    assert_eq!(proxy.publish(&["listener l l l", "route l 1"]), ["route +l"]);
+    assert_eq!(proxy.ack(Route), ["listener +l"]);
+}
+
+#[test]
 fn undone_listener_is_not_sent_while_its_routes_are_rejected() {
     let mut proxy = running();
     switch(&mut proxy, "r~2", B);
     proxy.publish(&lines(&version("r~1", B)));
     assert_eq!(proxy.nack(Route, "bad"), NONE);
     assert_eq!(proxy.wait(HOLD_LIMIT * 2), NONE);
+}
+
+#[test]
+fn cluster_of_routes_that_an_undo_returns_to_stays_for_the_drain_time_after_their_update() {
+    const C: &str = "c~~00000000000c";
+    for lag in [Duration::ZERO, RETENTION] {
+        let mut proxy = running();
+        switch(&mut proxy, "r~2", B);
+        proxy.wait(RETENTION - Duration::from_secs(1));
+
+        // The first listener may still serve `r~1`, whose update waits for its new cluster.
+        proxy.publish(&lines(&version("r~1", C)));
+        assert_eq!(proxy.wait(lag), NONE);
+        proxy.subscribe(Endpoints, &[C]);
+        proxy.ack_all();
+        assert_eq!(proxy.wait(RETENTION - Duration::from_secs(1)), NONE);
+        assert_eq!(proxy.wait(Duration::from_secs(1)), [format!("cluster -{A}")]);
+    }
+}
+
+#[test]
+fn lagging_proxy_gets_the_endpoints_and_secrets_of_a_cluster_that_has_left_the_snapshot() {
+    let mut proxy = running();
+    let with_secret = version("r~1", B);
+    proxy.publish(&[&lines(&with_secret)[..], &["secret s 1", "secret unused 1"]].concat());
+    proxy.publish(&lines(&version("r~1", A)));
+    proxy.wait(RETENTION * 2);
+    assert_eq!(proxy.subscribe(Endpoints, &[B]), [format!("endpoints +{B}")]);
+    assert_eq!(proxy.subscribe(Secret, &["s"]), ["secret +s"]);
+
+    proxy.ack_all();
+    proxy.wait(DRAIN_MARGIN);
+    assert_eq!(proxy.subscribe(Secret, &["unused"]), ["secret -unused"]);
 }
 
 #[test]
@@ -112,10 +154,12 @@ fn rejected_replacement_of_a_cluster_leaves_the_old_routes_and_cluster() {
 fn replacement_of_a_cluster_with_rejected_endpoints_leaves_the_old_routes() {
     let mut proxy = running();
     proxy.publish(&lines(&version("r~1", B)));
-    proxy.subscribe(Endpoints, &[A, B]);
+    proxy.subscribe(Endpoints, &[B]);
     assert_eq!(proxy.ack(Cluster), NONE);
     assert_eq!(proxy.nack(Endpoints, "malformed"), NONE);
     assert_eq!(proxy.wait(RETENTION * 5), NONE);
+    let reason = format!("the proxy rejected the endpoints of cluster {B}");
+    assert_eq!(proxy.held(), [format!("route configuration +r~1: {reason}")]);
 
     let mut corrected = version("r~1", B);
     corrected[1] = format!("endpoints {B} corrected");

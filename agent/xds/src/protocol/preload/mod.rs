@@ -10,6 +10,5 @@
 //!
 //! Its responses are not part of a snapshot: they have their own nonces, and the ledger doesn't show them.
 
-mod delivery;
+pub(super) mod delivery;
 pub(super) mod listener;
-pub(super) mod state;

@@ -30,7 +30,8 @@ pub fn read(text: &str, names: &[Arc<str>]) -> ParsedNack {
     if let [only] = names {
         return ParsedNack {
             rejected_names: vec![Arc::clone(only)],
-            rest_applied: true,
+            // The rest are removals. Envoy applies none if it can't decode the resource.
+            rest_applied: per_resource_errors(text).is_some(),
         };
     }
     if let Some(list) = per_resource_errors(text) {
@@ -105,7 +106,7 @@ mod tests {
     fn nack_of_a_single_resource_blames_it_without_its_name() {
         assert_eq!(
             parse("missing closing ): a(", &["infra/edge/http"]),
-            (vec!["infra/edge/http".into()], true)
+            (vec!["infra/edge/http".into()], false)
         );
     }
 

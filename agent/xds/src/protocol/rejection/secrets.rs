@@ -12,9 +12,11 @@ use gateway_xds::message::decode::may_mention;
 use gateway_xds::message::encode::put_field;
 use gateway_xds::table::{Resource, ResourceType};
 
-use crate::protocol::stream::{ResendPolicy, SentChange, TypeState, XdsStream};
+use crate::protocol::proxy::ProxyState;
+use crate::protocol::proxy::known::KnownResource;
+use crate::protocol::proxy::type_state::{ResendPolicy, SentChange, TypeState};
 
-impl XdsStream {
+impl ProxyState {
     /// Retries what may have been rejected because of something that the `accepted` changes of `kind` have replaced.
     pub(in crate::protocol) fn retry_after_ack(&mut self, kind: ResourceType, accepted: &[SentChange]) {
         let Some(snapshot) = &self.snapshot else { return };
@@ -67,7 +69,10 @@ impl TypeState {
                 && let Some(before) = &mut change.before
             {
                 // No resource of ours has this version.
-                Arc::make_mut(before).version = 0;
+                match before {
+                    KnownResource::Sent(secret) => Arc::make_mut(secret).version = 0,
+                    KnownResource::Reported(version) => *version = 0,
+                }
             }
         }
     }

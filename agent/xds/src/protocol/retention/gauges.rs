@@ -4,6 +4,7 @@
 //! retained cluster checks its hosts. Envoy ignores an unchanged resource, so the current one is sent with a change that
 //! has no effect, and then as it was.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,52 +18,87 @@ use gateway_xds::table::{Resource, ResourceType};
 use gateway_xds::{can_be_rebuilt, without_content_hash};
 use prost::Message as _;
 
-use crate::protocol::stream::XdsStream;
+use crate::protocol::proxy::ProxyState;
+use crate::protocol::proxy::known::KnownResource;
 
 /// How often gauges are set again while a retained cluster can overwrite them.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
 /// With more such clusters than this, gauges are only set again when these are removed.
 const MAX_REFRESHED: usize = 256;
 
-impl XdsStream {
+#[derive(Debug, Default)]
+pub(crate) struct SharedGauges {
+    /// The retained clusters that can overwrite the gauges of their replacements.
+    writers: BTreeSet<Arc<str>>,
+    next_refresh: Option<Instant>,
+    /// The usual names of the clusters whose gauges may be wrong.
+    stale: BTreeSet<String>,
+}
+
+impl SharedGauges {
+    /// When the gauges are set again.
+    pub(crate) const fn deadline(&self) -> Option<Instant> {
+        self.next_refresh
+    }
+
     /// Notes whether the retained cluster `name` can overwrite the gauges of its replacement.
-    pub(super) fn note_gauge_writer(&mut self, name: &Arc<str>) {
+    pub(crate) fn note_writer(&mut self, proxy: &ProxyState, name: &Arc<str>) {
         let usual = without_content_hash(name);
-        let clusters = self.types.get(&ResourceType::Cluster);
+        let clusters = proxy.types.get(&ResourceType::Cluster);
         let Some(retained) = clusters.and_then(|clusters| clusters.known.get(name)) else {
             return;
         };
-        let Some(current) = self.current(ResourceType::Cluster, usual) else {
+        let Some(replacement) = current(proxy, ResourceType::Cluster, usual) else {
             return;
         };
 
         // A cluster from an earlier stream most likely has the settings of its replacement, and may be the newer one.
-        let is_unknown = retained.body.is_empty();
-        if watches_its_hosts(if is_unknown { current } else { retained }) {
-            self.retention.gauge_writers.insert(Arc::clone(name));
+        let is_writer = match &retained {
+            KnownResource::Sent(cluster) => watches_its_hosts(cluster),
+            KnownResource::Reported(_) => watches_its_hosts(replacement),
+        };
+        if is_writer {
+            self.writers.insert(Arc::clone(name));
         }
-        if is_unknown && *usual != **name {
-            self.retention.stale_gauges.insert(usual.to_owned());
+        if retained.is_reported() && *usual != **name {
+            self.stale.insert(usual.to_owned());
         }
     }
 
-    /// The resources that make the proxy set its stale gauges again, if any. They wait for all other changes.
-    pub(in crate::protocol) fn gauge_refresh(&mut self, now: Instant) -> Option<(ResourceType, Vec<Arc<Resource>>)> {
-        self.follow_gauge_writers(now);
-        if !self.is_quiet() {
-            return None;
+    /// Marks gauges as stale at each interval, and when the cluster that can overwrite them has gone.
+    pub(crate) fn follow_writers(&mut self, proxy: &ProxyState, now: Instant) {
+        let Some(clusters) = proxy.types.get(&ResourceType::Cluster) else {
+            return;
+        };
+        let is_due = self.next_refresh.take_if(|at| *at <= now).is_some();
+        self.writers.retain(|name| {
+            let is_retained = clusters.retained.contains_key(name);
+            if is_due || !is_retained {
+                self.stale.insert(without_content_hash(name).to_owned());
+            }
+            is_retained
+        });
+        if (1..=MAX_REFRESHED).contains(&self.writers.len()) {
+            self.next_refresh.get_or_insert(now + REFRESH_INTERVAL);
         }
+    }
 
+    /// The resources that make the proxy set its stale gauges again, and those of the `revived` clusters.
+    pub(crate) fn refresh(
+        &mut self,
+        proxy: &ProxyState,
+        revived: BTreeSet<Arc<str>>,
+    ) -> Option<(ResourceType, Vec<Arc<Resource>>)> {
         // A cluster without EDS has to be built again, which only an edit of it justifies.
         let mut clusters = Vec::new();
-        for name in std::mem::take(&mut self.types.get_mut(&ResourceType::Cluster)?.revived) {
+        for name in revived {
             let usual = without_content_hash(&name);
-            if !self.has_namesake(&name) {
+            if !proxy.has_namesake(&name) {
                 continue;
             }
-            if self.current(ResourceType::Endpoints, usual).is_some() {
-                self.retention.stale_gauges.insert(usual.to_owned());
-            } else if let Some(cluster) = self.current(ResourceType::Cluster, usual)
+            if current(proxy, ResourceType::Endpoints, usual).is_some() {
+                self.stale.insert(usual.to_owned());
+            } else if let Some(cluster) = current(proxy, ResourceType::Cluster, usual)
                 && can_be_rebuilt(usual, &cluster.body)
             {
                 clusters.push(changed_cluster(cluster));
@@ -73,37 +109,18 @@ impl XdsStream {
         }
 
         let mut endpoints = Vec::new();
-        for usual in std::mem::take(&mut self.retention.stale_gauges) {
-            endpoints.extend(self.current(ResourceType::Endpoints, &usual).map(changed_endpoints));
+        for usual in std::mem::take(&mut self.stale) {
+            endpoints.extend(current(proxy, ResourceType::Endpoints, &usual).map(changed_endpoints));
         }
         (!endpoints.is_empty()).then_some((ResourceType::Endpoints, endpoints))
     }
+}
 
-    /// Marks gauges as stale at each interval, and when the cluster that can overwrite them has gone.
-    fn follow_gauge_writers(&mut self, now: Instant) {
-        let Some(clusters) = self.types.get(&ResourceType::Cluster) else {
-            return;
-        };
-        let retention = &mut self.retention;
-        let is_due = retention.next_gauge_refresh.take_if(|at| *at <= now).is_some();
-        retention.gauge_writers.retain(|name| {
-            let is_retained = clusters.retained.contains_key(name);
-            if is_due || !is_retained {
-                retention.stale_gauges.insert(without_content_hash(name).to_owned());
-            }
-            is_retained
-        });
-        if (1..=MAX_REFRESHED).contains(&retention.gauge_writers.len()) {
-            retention.next_gauge_refresh.get_or_insert(now + REFRESH_INTERVAL);
-        }
-    }
-
-    /// The snapshot's resource with this `usual` name, if the proxy has it.
-    fn current(&self, kind: ResourceType, usual: &str) -> Option<&Resource> {
-        let wanted = self.snapshot.as_ref()?.table.of(kind).by_usual_name(usual).next()?;
-        let known = self.types.get(&kind)?.known.get(&wanted.name)?;
-        (known.version == wanted.version).then_some(wanted)
-    }
+/// The snapshot's resource with this `usual` name, if the proxy has it.
+fn current<'p>(proxy: &'p ProxyState, kind: ResourceType, usual: &str) -> Option<&'p Resource> {
+    let wanted = proxy.wanted(kind)?.by_usual_name(usual).next()?;
+    let known = proxy.types.get(&kind)?.known.version(&wanted.name)?;
+    (known == wanted.version).then_some(wanted)
 }
 
 /// Whether the hosts of `cluster` or their health can change without the agent.

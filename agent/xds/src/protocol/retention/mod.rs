@@ -6,123 +6,138 @@
 //!
 //! A proxy that reconnects reports what it has, so the next stream keeps the same, and starts the time again.
 
-mod gauges;
+pub(super) mod departed;
+pub(super) mod gauges;
 mod users;
 
 use std::sync::Arc;
 use std::time::Instant;
 
-use gateway_xds::table::ResourceType;
-use gateway_xds::without_content_hash;
+use gateway_xds::table::{ResourceType, ResourcesOfType};
 
+use self::users::{OldUsers, is_switching, unreplaced_users};
 use crate::protocol::metadata::DRAIN_MARGIN;
-use crate::protocol::stream::{RESUME_PAUSE, RetentionPhase, XdsStream};
+use crate::protocol::proxy::type_state::{RetentionPhase, SentChange};
+use crate::protocol::proxy::{ProxyState, RESUME_PAUSE};
+use crate::protocol::slots::state::ProxySlots;
 
 /// A proxy drains as many clusters as its snapshot has, and this many more. Older ones only get [`DRAIN_MARGIN`].
 pub(crate) const SPARE_CLUSTERS: usize = 256;
 
-impl XdsStream {
-    /// Whether resources of `kind` are retained.
-    pub(super) fn retains(&self, kind: ResourceType) -> bool {
-        match kind {
-            ResourceType::Cluster => true,
-            ResourceType::Endpoints | ResourceType::Secret | ResourceType::Route => self
-                .types
-                .get(&kind)
-                .is_some_and(|state| !state.subscription.is_wildcard()),
-            ResourceType::Listener | ResourceType::Runtime => false,
-        }
+/// Decides when the retained clusters of one proxy drain and go.
+#[derive(Debug, Default)]
+pub(super) struct Retention {
+    users: OldUsers,
+    deadline: Option<Instant>,
+}
+
+impl Retention {
+    /// When the next cluster may move on.
+    pub(super) const fn deadline(&self) -> Option<Instant> {
+        self.deadline
     }
 
-    /// Whether the proxy has another cluster with the usual name of `cluster`.
-    pub(super) fn has_namesake(&self, cluster: &str) -> bool {
-        let Some(clusters) = self.types.get(&ResourceType::Cluster) else {
-            return false;
+    pub(super) fn note_reported_clusters(&mut self, clusters: ResourcesOfType) {
+        self.users.note_reported_clusters(clusters);
+    }
+
+    pub(super) fn note_replaced_listeners(&mut self, changes: &[SentChange]) {
+        self.users.note_replaced_listeners(changes);
+    }
+
+    /// The retained clusters that are in another phase at `now`, each with that phase.
+    pub(super) fn advance(
+        &mut self,
+        proxy: &ProxyState,
+        slots: &ProxySlots,
+        now: Instant,
+    ) -> Vec<(Arc<str>, RetentionPhase)> {
+        self.deadline = None;
+        let returned = self.users.follow(proxy, slots);
+        let mut changes = Vec::new();
+        let Some(clusters) = proxy.types.get(&ResourceType::Cluster) else {
+            return changes;
         };
-        let mut namesakes = clusters.known.by_usual_name(without_content_hash(cluster));
-        namesakes.any(|other| *other.name != *cluster)
-    }
 
-    /// Advances the retained clusters to `now`. Returns whether one is to be removed.
-    pub(super) fn follow_retention(&mut self, now: Instant) -> bool {
-        self.retention.deadline = None;
-        self.forget_ended_users();
-        self.start_draining(now);
-
-        let due = self.due_clusters(now);
-        let expired = self.unused_by(&self.draining_users(), due);
-        let Some(clusters) = self.types.get_mut(&ResourceType::Cluster) else {
-            return false;
-        };
-        for name in &expired {
-            clusters.retained.insert(Arc::clone(name), RetentionPhase::Expired);
-            clusters.dirty.insert(Arc::clone(name));
+        let mut in_use = Vec::new();
+        let mut draining = Vec::new();
+        for (name, phase) in &clusters.retained {
+            match phase {
+                RetentionPhase::InUse => in_use.push(name),
+                // After an undone change, old routes get new requests again, until they are replaced.
+                RetentionPhase::Draining(_) if self.users.is_used_by(proxy, &returned, name) => {
+                    changes.push((Arc::clone(name), RetentionPhase::InUse));
+                    in_use.push(name);
+                }
+                RetentionPhase::Draining(since) => draining.push((*since, name)),
+                RetentionPhase::Expired => {}
+            }
         }
-        !expired.is_empty()
-    }
 
-    fn retained_clusters(&self) -> impl Iterator<Item = (&Arc<str>, &RetentionPhase)> {
-        let clusters = self.types.get(&ResourceType::Cluster);
-        clusters.into_iter().flat_map(|clusters| &clusters.retained)
-    }
-
-    /// Starts the drain time of the clusters that get no new requests.
-    fn start_draining(&mut self, now: Instant) {
-        let in_use = self
-            .retained_clusters()
-            .filter(|(_, state)| **state == RetentionPhase::InUse);
-        let in_use: Vec<_> = in_use.map(|(name, _)| Arc::clone(name)).collect();
-        if in_use.is_empty() {
-            return;
+        if !in_use.is_empty() && self.can_start_draining(proxy, now) {
+            let users = unreplaced_users(proxy);
+            for name in in_use {
+                if !self.users.is_used_by(proxy, &users, name) {
+                    changes.push((Arc::clone(name), RetentionPhase::Draining(now)));
+                    draining.push((now, name));
+                }
+            }
         }
+
+        let due = self.due_clusters(proxy, draining, now);
+        if !due.is_empty() {
+            let users = self.users.draining(slots);
+            for name in due {
+                if !self.users.is_used_by(proxy, &users, name) {
+                    changes.push((Arc::clone(name), RetentionPhase::Expired));
+                }
+            }
+        }
+        changes
+    }
+
+    /// Whether it is certain which listeners and routes get new requests.
+    fn can_start_draining(&mut self, proxy: &ProxyState, now: Instant) -> bool {
         // The proxy reports one type after another.
-        if let Some(until) = self.resumed_at.map(|at| at + RESUME_PAUSE)
+        if let Some(until) = proxy.resumed_at.map(|at| at + RESUME_PAUSE)
             && now < until
         {
-            self.retention.deadline = Some(until);
-            return;
+            self.deadline = Some(until);
+            return false;
         }
-        if self.is_switching() {
-            return;
+        // It replies about its clusters after its last report, however late that is.
+        let clusters = proxy.types.get(&ResourceType::Cluster);
+        let awaits_reply = clusters.is_some_and(|clusters| !clusters.in_flight.is_empty());
+        let has_unreported_listeners = proxy.resumed_at.is_some() && !proxy.types.contains_key(&ResourceType::Listener);
+        if awaits_reply && (has_unreported_listeners || proxy.has_unreported_routes()) {
+            return false;
         }
-
-        for name in self.unused_by(&self.unreplaced_users(), in_use) {
-            self.note_gauge_writer(&name);
-            if let Some(clusters) = self.types.get_mut(&ResourceType::Cluster) {
-                clusters.retained.insert(name, RetentionPhase::Draining(now));
-            }
-        }
+        !is_switching(proxy)
     }
 
-    /// The clusters whose time is over. Sets the deadline for the others.
-    fn due_clusters(&mut self, now: Instant) -> Vec<Arc<str>> {
-        let mut draining = Vec::new();
-        for (name, state) in self.retained_clusters() {
-            if let RetentionPhase::Draining(since) = state {
-                draining.push((*since, name));
-            }
-        }
-        let current = self
-            .snapshot
-            .iter()
-            .map(|snapshot| snapshot.table.of(ResourceType::Cluster).len());
-        let excess = draining.len().saturating_sub(current.sum::<usize>() + SPARE_CLUSTERS);
+    /// Those of the `draining` clusters whose time is over. Sets the deadline for the others.
+    fn due_clusters<'p>(
+        &mut self,
+        proxy: &ProxyState,
+        mut draining: Vec<(Instant, &'p Arc<str>)>,
+        now: Instant,
+    ) -> Vec<&'p Arc<str>> {
+        let current = proxy.wanted(ResourceType::Cluster).map_or(0, ResourcesOfType::len);
+        let excess = draining.len().saturating_sub(current + SPARE_CLUSTERS);
         if excess > 0 {
             draining.sort_unstable();
         }
 
-        let full_time = self.retention.drain_time.saturating_add(DRAIN_MARGIN);
-        let mut deadline = self.retention.deadline;
+        let full_time = proxy.drain_time.saturating_add(DRAIN_MARGIN);
         let mut due = Vec::new();
         for (index, (since, name)) in draining.into_iter().enumerate() {
             let until = since.checked_add(if index < excess { DRAIN_MARGIN } else { full_time });
             if until.is_some_and(|until| until <= now) {
-                due.push(Arc::clone(name));
+                due.push(name);
             } else {
-                deadline = deadline.into_iter().chain(until).min();
+                self.deadline = self.deadline.into_iter().chain(until).min();
             }
         }
-        self.retention.deadline = deadline;
         due
     }
 }

@@ -1,97 +1,132 @@
 //! The old listeners and route configurations that a proxy still has, and the clusters that they keep in use.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_xds::message::decode::may_mention;
-use gateway_xds::table::{Resource, ResourceType};
+use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
 
+use crate::cache::Names;
+use crate::protocol::proxy::ProxyState;
+use crate::protocol::proxy::known::KnownResource;
+use crate::protocol::proxy::type_state::{SentChange, TypeState};
 use crate::protocol::references::mentioned;
-use crate::protocol::stream::{TypeState, XdsStream};
+use crate::protocol::slots::state::ProxySlots;
 
-impl XdsStream {
-    fn user_types(&self) -> impl Iterator<Item = &TypeState> {
-        let kinds = [ResourceType::Listener, ResourceType::Route];
-        kinds.into_iter().filter_map(|kind| self.types.get(&kind))
+#[derive(Debug, Default)]
+pub(super) struct OldUsers {
+    /// Earlier versions of listeners, which serve or drain while the proxy subscribes to their routes.
+    listeners: Vec<Arc<Resource>>,
+    /// The retained route configurations.
+    routes: BTreeMap<Arc<str>, KnownResource>,
+    /// The clusters that the proxy reconnected with, until it has no user of unknown content.
+    reported_clusters: Option<ResourcesOfType>,
+    /// A cache of the clusters that users mention, by their versions.
+    mentions: BTreeMap<u64, Names>,
+}
+
+impl OldUsers {
+    pub(super) fn note_reported_clusters(&mut self, clusters: ResourcesOfType) {
+        self.reported_clusters = Some(clusters);
     }
 
-    /// Whether a change of listeners or routes awaits its reply, or waits for a limited time.
-    pub(super) fn is_switching(&self) -> bool {
-        self.user_types().any(|state| {
-            let has_timed_hold = state.held.values().any(|hold| hold.until.is_some());
-            has_timed_hold || !state.in_flight.is_empty()
-        })
-    }
-
-    /// The versions that keep serving, because the proxy rejected their replacements or something that those need.
-    pub(super) fn unreplaced_users(&self) -> Vec<Arc<Resource>> {
-        let mut users = Vec::new();
-        for state in self.user_types() {
-            let names = state.rejected.keys().chain(&state.dirty);
-            users.extend(names.filter_map(|name| state.known.get(name).cloned()));
+    pub(super) fn note_replaced_listeners(&mut self, changes: &[SentChange]) {
+        for change in changes {
+            if let Some(KnownResource::Sent(listener)) = &change.before
+                && !self.listeners.contains(listener)
+            {
+                self.listeners.push(Arc::clone(listener));
+            }
         }
-        users
+    }
+
+    /// Forgets the users that have ended. Returns the retained routes that the snapshot has again, and their listeners.
+    pub(super) fn follow(&mut self, proxy: &ProxyState, slots: &ProxySlots) -> Vec<KnownResource> {
+        let mut returned = Vec::new();
+        let routes = proxy.types.get(&ResourceType::Route);
+        if let Some(routes) = routes {
+            for (name, old) in std::mem::take(&mut self.routes) {
+                if routes.known.has(&name) && !routes.retained.contains_key(&name) {
+                    let listeners = self.listeners.iter().filter(|old| may_mention(&old.body, &name));
+                    returned.extend(listeners.cloned().map(KnownResource::Sent));
+                    returned.push(old);
+                }
+            }
+            for name in routes.retained.keys() {
+                if let Some(known) = routes.known.get(name) {
+                    self.routes.insert(Arc::clone(name), known);
+                }
+            }
+        }
+
+        // A replaced listener may still serve while the next change of it waits: its replacement may be warming.
+        let listeners = proxy.types.get(&ResourceType::Listener);
+        self.listeners.retain(|old| {
+            listeners.is_some_and(|listeners| listeners.dirty.contains(&old.name))
+                || self.routes.keys().any(|name| may_mention(&old.body, name))
+        });
+
+        if self.reported_clusters.is_some()
+            && routes.is_some()
+            && !is_switching(proxy)
+            && !user_types(proxy).any(|state| state.known.has_reported())
+            && !slots.filters().any(KnownResource::is_reported)
+        {
+            self.reported_clusters = None;
+        }
+
+        if !self.mentions.is_empty() {
+            let users = [unreplaced_users(proxy), self.draining(slots)].concat();
+            self.mentions
+                .retain(|version, _| users.iter().any(|user| user.version() == *version));
+        }
+        returned
     }
 
     /// The replaced listeners that drain, or serve while their replacements warm up, their routes, and the filters in slots.
-    pub(super) fn draining_users(&self) -> Vec<Arc<Resource>> {
-        let mut users = self.retention.replaced_listeners.clone();
-        users.extend(self.slots.filters().cloned());
-        if let Some(routes) = self.types.get(&ResourceType::Route) {
-            users.extend(
-                routes
-                    .retained
-                    .keys()
-                    .filter_map(|name| routes.known.get(name).cloned()),
-            );
-        }
+    pub(super) fn draining(&self, slots: &ProxySlots) -> Vec<KnownResource> {
+        let mut users: Vec<_> = self.listeners.iter().cloned().map(KnownResource::Sent).collect();
+        users.extend(slots.filters().chain(self.routes.values()).cloned());
         users
     }
 
-    /// Forgets the replaced listeners whose routes the proxy has dropped, and what ended users mention.
-    pub(super) fn forget_ended_users(&mut self) {
-        let routes = self.types.get(&ResourceType::Route);
-        self.retention.replaced_listeners.retain(|listener| {
-            routes.is_some_and(|routes| routes.retained.keys().any(|name| may_mention(&listener.body, name)))
-        });
-
-        let is_unknown = |state: &TypeState| state.known.iter().any(|user| user.body.is_empty());
-        if self.retention.reported.is_some()
-            && routes.is_some()
-            && !self.is_switching()
-            && !self.user_types().any(is_unknown)
-            && self.slots.filters().all(|filter| !filter.body.is_empty())
-        {
-            self.retention.reported = None;
-        }
-
-        if !self.retention.mentions.is_empty() {
-            let users = [self.unreplaced_users(), self.draining_users()].concat();
-            self.retention
-                .mentions
-                .retain(|version, _| users.iter().any(|user| user.version == *version));
-        }
-    }
-
-    /// Those of `clusters` that none of the `users` refers to.
-    pub(super) fn unused_by(&mut self, users: &[Arc<Resource>], mut clusters: Vec<Arc<str>>) -> Vec<Arc<str>> {
-        let Some(state) = self.types.get(&ResourceType::Cluster) else {
-            return clusters;
-        };
-        let known_name = |name: &str| Some(Arc::clone(&state.known.get(name)?.name));
-        for user in users {
-            if clusters.is_empty() {
-                break;
+    /// Whether one of the `users` may refer to `cluster`.
+    pub(super) fn is_used_by(&mut self, proxy: &ProxyState, users: &[KnownResource], cluster: &Arc<str>) -> bool {
+        let known_name = |name: &str| proxy.types.get(&ResourceType::Cluster)?.known.shared_name(name);
+        users.iter().any(|user| match user {
+            KnownResource::Sent(user) => {
+                let cached = self.mentions.entry(user.version);
+                let used = cached.or_insert_with(|| mentioned(&user.body, known_name).into());
+                used.binary_search(cluster).is_ok()
             }
-            // A version from an earlier stream may refer to any cluster of that stream.
-            if user.body.is_empty() {
-                let reported = self.retention.reported.as_ref();
-                clusters.retain(|cluster| reported.is_some_and(|reported| reported.get(cluster).is_none()));
-                continue;
+            // It may refer to any cluster of its stream.
+            KnownResource::Reported(_) => {
+                let reported = self.reported_clusters.as_ref();
+                reported.is_none_or(|reported| reported.get(cluster).is_some())
             }
-            let cached = self.retention.mentions.entry(user.version);
-            let used = cached.or_insert_with(|| mentioned(&user.body, known_name).into());
-            clusters.retain(|cluster| used.binary_search(cluster).is_err());
-        }
-        clusters
+        })
     }
+}
+
+fn user_types(proxy: &ProxyState) -> impl Iterator<Item = &TypeState> {
+    let kinds = [ResourceType::Listener, ResourceType::Route];
+    kinds.into_iter().filter_map(|kind| proxy.types.get(&kind))
+}
+
+/// Whether a change of listeners or routes awaits its reply, or waits for a limited time.
+pub(super) fn is_switching(proxy: &ProxyState) -> bool {
+    user_types(proxy).any(|state| {
+        let has_timed_hold = state.held.values().any(|hold| hold.until.is_some());
+        has_timed_hold || !state.in_flight.is_empty()
+    })
+}
+
+/// The versions that keep serving, because the proxy rejected their replacements or something that those need.
+pub(super) fn unreplaced_users(proxy: &ProxyState) -> Vec<KnownResource> {
+    let mut users = Vec::new();
+    for state in user_types(proxy) {
+        let names = state.rejected.keys().chain(&state.dirty);
+        users.extend(names.filter_map(|name| state.known.get(name)));
+    }
+    users
 }

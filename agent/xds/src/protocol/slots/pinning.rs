@@ -27,7 +27,7 @@ impl Slot {
         drain_time: Duration,
         now: Instant,
     ) -> Option<Instant> {
-        let version = self.filter.as_ref()?.version;
+        let version = self.filter.as_ref()?.version();
         let drained_at = self.unused_since.get_or_insert(now).checked_add(drain_time)?;
         let SlotPin::Downloads(key_servers) = &self.pin else {
             // An unknown filter keeps all reported clusters in use, which has to end.
@@ -62,7 +62,7 @@ impl Slot {
     /// What a pinned slot that no route names offers to an assignment.
     pub(super) fn retired_content(&self) -> SlotContent {
         match &self.filter {
-            Some(filter) if self.keys == KeyFreshness::Current => SlotContent::Pinned(Some(filter.version)),
+            Some(filter) if self.keys == KeyFreshness::Current => SlotContent::Pinned(Some(filter.version())),
             _ => SlotContent::Pinned(None),
         }
     }

@@ -10,30 +10,29 @@ use gateway_xds::filter_slots::{latest_renewals, renewed_name};
 use gateway_xds::message::decode::may_mention;
 use gateway_xds::table::{Resource, ResourceType};
 
+use super::state::ProxySlots;
 use super::version;
 use crate::cache::Snapshot;
-use crate::protocol::stream::XdsStream;
 
-impl XdsStream {
+impl ProxySlots {
     /// `snapshot` with the names that this proxy has for route configurations and their slots.
-    pub(in crate::protocol) fn with_renewed_slots(&mut self, snapshot: Arc<Snapshot>) -> Arc<Snapshot> {
-        let slots = &mut self.slots;
-        slots.renewals = latest_renewals(&snapshot.table, &slots.route_names);
+    pub(in crate::protocol) fn with_renewals(&mut self, snapshot: Arc<Snapshot>) -> Arc<Snapshot> {
+        self.renewals = latest_renewals(&snapshot.table, &self.route_names);
         // An undone change returns to the names of a listener that still drains.
-        slots.route_names.retain(|name| slots.routes.contains_key(name));
-        slots.route_names.extend(slots.renewals.values().cloned());
-        slots.unrenewed = Some(Arc::clone(&snapshot));
-        if slots.renewals.is_empty() {
+        self.route_names.retain(|name| self.routes.contains_key(name));
+        self.route_names.extend(self.renewals.values().cloned());
+        self.unrenewed = Some(Arc::clone(&snapshot));
+        if self.renewals.is_empty() {
             snapshot
         } else {
-            snapshot.with_renewals(&slots.renewals)
+            snapshot.with_renewals(&self.renewals)
         }
     }
 
     /// Reads the renewals of an earlier stream from the first `request` for `kind`. A proxy reports its listeners before its
     /// routes, and those name their renewals so that they aren't replaced in between.
     pub(in crate::protocol) fn note_reported_renewals(&mut self, kind: ResourceType, request: &DeltaDiscoveryRequest) {
-        let names = &mut self.slots.route_names;
+        let names = &mut self.route_names;
         if kind == ResourceType::Listener {
             for reported in request.initial_resource_versions.values() {
                 names.extend(version::renewed_routes(reported).map(Arc::from));
@@ -42,52 +41,40 @@ impl XdsStream {
             let subscribed = request.resource_names_subscribe.iter();
             names.extend(subscribed.map(|name| Arc::from(name.as_str())));
         }
-        self.follow_renewals();
     }
 
-    /// Renews the route configurations whose filters found no room. Returns whether the proxy is to have other listeners now.
-    pub(in crate::protocol) fn renew_full_slots(&mut self) -> bool {
-        let full = std::mem::take(&mut self.slots.full);
+    /// Renews the route configurations whose filters found no room. Returns whether there were any.
+    pub(in crate::protocol) fn renew_full(&mut self) -> bool {
+        let full = std::mem::take(&mut self.full);
         if full.is_empty() {
             return false;
         }
         for name in full {
-            self.slots.route_names.extend(renewed_name(&name));
-            self.slots.unlogged_renewals.push(name);
+            self.route_names.extend(renewed_name(&name));
+            self.unlogged_renewals.push(name);
         }
-        self.follow_renewals()
+        true
     }
 
     /// The route configurations that were renewed since the last call.
-    pub(crate) fn take_renewed_routes(&mut self) -> Vec<Arc<str>> {
-        std::mem::take(&mut self.slots.unlogged_renewals)
+    pub(in crate::protocol) fn take_renewed_routes(&mut self) -> Vec<Arc<str>> {
+        std::mem::take(&mut self.unlogged_renewals)
     }
 
-    /// Serves the snapshot again if the proxy's names have a later renewal. Returns whether they do.
-    fn follow_renewals(&mut self) -> bool {
-        let Some(unrenewed) = self.slots.unrenewed.clone() else {
-            return false;
-        };
-        if latest_renewals(&unrenewed.table, &self.slots.route_names) == self.slots.renewals {
-            return false;
-        }
-        self.serve(unrenewed);
-        if let Some(snapshot) = &self.snapshot {
-            for (kind, state) in &mut self.types {
-                state.recognise(snapshot.table.of(*kind));
-            }
-        }
-        true
+    /// Whether the proxy's names have a later renewal than those that it is served.
+    pub(in crate::protocol) fn has_later_renewal(&self) -> bool {
+        let unrenewed = self.unrenewed.as_ref();
+        unrenewed.is_some_and(|snapshot| latest_renewals(&snapshot.table, &self.route_names) != self.renewals)
     }
 
     /// What follows the versions of those `listeners` that have renewed slots.
     pub(in crate::protocol) fn renewal_suffixes(&self, listeners: &[Arc<Resource>]) -> BTreeMap<Arc<str>, String> {
         let mut suffixes = BTreeMap::new();
         for listener in listeners {
-            if let Some(unrenewed) = &self.slots.unrenewed
+            if let Some(unrenewed) = &self.unrenewed
                 && let Some(published) = unrenewed.table.of(ResourceType::Listener).get(&listener.name)
             {
-                let renewed = self.slots.renewals.values().map(AsRef::as_ref);
+                let renewed = self.renewals.values().map(AsRef::as_ref);
                 let routes: Vec<&str> = renewed.filter(|name| may_mention(&listener.body, name)).collect();
                 if !routes.is_empty() {
                     suffixes.insert(Arc::clone(&listener.name), version::renewal_suffix(published, &routes));

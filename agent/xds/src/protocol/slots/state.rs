@@ -13,6 +13,7 @@ use super::pin::{KeyFreshness, SlotPin};
 use super::version;
 use crate::cache::Snapshot;
 use crate::protocol::hold::Hold;
+use crate::protocol::proxy::known::KnownResource;
 
 /// The slots of one proxy.
 #[derive(Debug, Default)]
@@ -21,12 +22,12 @@ pub(in crate::protocol) struct ProxySlots {
     pub(super) slots: BTreeMap<Arc<str>, Slot>,
     /// By route configuration.
     pub(super) routes: BTreeMap<Arc<str>, RouteSlots>,
-    pub(super) responses: VecDeque<discovery::DeltaDiscoveryResponse>,
+    responses: VecDeque<discovery::DeltaDiscoveryResponse>,
     last_nonce: u64,
     /// The route configurations that can't be sent yet.
-    pub(in crate::protocol) holds: BTreeMap<Arc<str>, Hold>,
+    pub(super) holds: BTreeMap<Arc<str>, Hold>,
     /// When a slot can next be reused or freed.
-    pub(in crate::protocol) deadline: Option<Instant>,
+    pub(super) deadline: Option<Instant>,
     /// The route configurations whose filters don't fit beside the pinned ones.
     pub(super) full: Vec<Arc<str>>,
     /// Names of route configurations that the proxy has reported or is to get. The renewals follow from them.
@@ -39,8 +40,8 @@ pub(in crate::protocol) struct ProxySlots {
 
 #[derive(Debug, Default)]
 pub(super) struct Slot {
-    /// Its filter once everything in flight is acknowledged. One from an earlier stream has only its key servers as a body.
-    pub(super) filter: Option<Arc<Resource>>,
+    /// Its filter once everything in flight is acknowledged.
+    pub(super) filter: Option<KnownResource>,
     /// Whether it has neither a filter nor the refusing one.
     pub(super) needs_response: bool,
     /// The nonce of the response that the proxy has yet to reply to.
@@ -57,19 +58,23 @@ impl Slot {
     /// The slot `name`, which the proxy has from an earlier stream in this `version`.
     fn reported(name: &Arc<str>, version: &str) -> Self {
         let (version, pin) = version::parse_slot(version);
-        let mut body = Vec::new();
-        if let SlotPin::Downloads(clusters) = &pin {
+        let filter = version.map(|version| {
+            let SlotPin::Downloads(clusters) = &pin else {
+                return KnownResource::Reported(version);
+            };
+            // Only the clusters of a filter matter, and this version names them. So a list of them stands in for it.
+            let mut body = Vec::new();
             for cluster in clusters {
                 put_field(&mut body, 1, cluster.as_bytes());
             }
-        }
-        let filter = version.map(|version| Resource {
-            name: Arc::clone(name),
-            version,
-            body: body.into(),
+            KnownResource::Sent(Arc::new(Resource {
+                name: Arc::clone(name),
+                version,
+                body: body.into(),
+            }))
         });
         Self {
-            filter: filter.map(Arc::new),
+            filter,
             pin,
             keys: KeyFreshness::Unchecked,
             ..Self::default()
@@ -79,7 +84,7 @@ impl Slot {
     /// Whether the proxy may be sent `filter` for this slot. Envoy ignores a config that a slot already has.
     fn accepts(&self, filter: Option<&Arc<Resource>>) -> bool {
         match (&self.filter, filter) {
-            (Some(current), Some(filter)) if current.version == filter.version => true,
+            (Some(current), Some(filter)) if current.version() == filter.version => true,
             _ => !self.is_pinned(),
         }
     }
@@ -101,8 +106,20 @@ impl RouteSlots {
 }
 
 impl ProxySlots {
-    pub(in crate::protocol) fn filters(&self) -> impl Iterator<Item = &Arc<Resource>> {
+    pub(in crate::protocol) fn filters(&self) -> impl Iterator<Item = &KnownResource> {
         self.slots.values().filter_map(|slot| slot.filter.as_ref())
+    }
+
+    pub(in crate::protocol) const fn holds(&self) -> &BTreeMap<Arc<str>, Hold> {
+        &self.holds
+    }
+
+    pub(in crate::protocol) const fn deadline(&self) -> Option<Instant> {
+        self.deadline
+    }
+
+    pub(in crate::protocol) fn next_response(&mut self) -> Option<discovery::DeltaDiscoveryResponse> {
+        self.responses.pop_front()
     }
 
     pub(in crate::protocol) fn awaits_reply(&self) -> bool {
@@ -139,7 +156,7 @@ impl ProxySlots {
     }
 
     /// Handles the reply to the response `nonce`. Returns its filter if that `is_rejected`.
-    pub(super) fn on_reply(&mut self, nonce: u64, is_rejected: bool) -> Option<Arc<Resource>> {
+    pub(super) fn on_reply(&mut self, nonce: u64, is_rejected: bool) -> Option<KnownResource> {
         let mut rejected = None;
         for slot in self.slots.values_mut().filter(|slot| slot.in_flight == Some(nonce)) {
             slot.in_flight = None;
@@ -167,7 +184,7 @@ impl ProxySlots {
                 continue;
             };
             *slot = Slot {
-                filter: filter.cloned(),
+                filter: filter.cloned().map(KnownResource::Sent),
                 in_flight: Some(self.last_nonce),
                 pin: pin.clone(),
                 pin_before: slot.pin.clone(),

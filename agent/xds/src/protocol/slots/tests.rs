@@ -14,6 +14,7 @@ use envoy_types::pb::envoy::extensions::filters::http::router::v3::Router;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3 as hcm;
 use envoy_types::pb::envoy::service::discovery::v3::DeltaDiscoveryRequest;
 use envoy_types::pb::google::protobuf::Any;
+use envoy_types::pb::google::rpc::Status;
 use gateway_xds::message::decode::may_mention;
 use gateway_xds::message::encode::{encode, pack};
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
@@ -26,6 +27,7 @@ use super::version;
 use crate::cache::Snapshot;
 use crate::fake_envoy::{FakeEnvoy, RETENTION};
 use crate::protocol::delta;
+use crate::protocol::hold::HoldReason;
 use crate::protocol::push::Push;
 use crate::protocol::stream::{XdsStream, XdsVariant};
 
@@ -360,6 +362,31 @@ fn replaced_filter_stays_in_its_slot_only_if_it_downloads_keys() {
     proxy.rest();
     let free = proxy.slots.values().filter(|(version, _)| version == version::FREE);
     assert_eq!((proxy.downloading(), free.count()), (1, SLOTS - 2));
+}
+
+#[test]
+fn routes_wait_for_their_filter_without_a_limit_and_are_reported_as_held_then_as_rejected() {
+    let mut proxy = Proxy::start(local(0));
+    proxy.stream.on_snapshot(snapshot(local(1), &[]));
+    assert_eq!(proxy.stream.poll(proxy.now), None);
+    let filter = proxy.stream.next_slot_response().unwrap();
+
+    proxy.wait(RETENTION * 100);
+    assert_eq!(proxy.enforced_audience(), "0");
+    assert_eq!(proxy.stream.settled(ResourceType::Route), None);
+    let (kind, _, hold) = proxy.stream.held().next().unwrap();
+    assert_eq!(kind, ResourceType::Route);
+    assert!(matches!(hold.because, HoldReason::FilterNotAcknowledged(_)));
+
+    let rejection = DeltaDiscoveryRequest {
+        response_nonce: filter.nonce,
+        error_detail: Some(Status::default()),
+        ..Default::default()
+    };
+    proxy.stream.on_slot_request(&rejection, proxy.now);
+    proxy.exchange();
+    assert_eq!(proxy.enforced_audience(), "0");
+    assert!(proxy.stream.is_rejecting(ResourceType::Route));
 }
 
 #[test]
