@@ -16,6 +16,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use gateway_xds::message::decode::may_mention;
 use gateway_xds::message::encode::put_field;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use gateway_xds::{with_usual_names, without_hashes};
@@ -35,9 +36,14 @@ pub enum TrialResult {
     Rejected(String),
 }
 
-/// The proxy has disconnected, or didn't reply in time.
+/// Why it is unknown whether a proxy would accept a configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NoReply;
+pub enum TrialError {
+    /// The proxy has disconnected, or didn't reply in time.
+    NoReply,
+    /// No trial can show what is wrong with the target, as with a generic secret.
+    NoTrial,
+}
 
 /// The resource that a proxy has rejected.
 #[derive(Clone, Debug)]
@@ -89,9 +95,14 @@ impl Trials {
     /// Whether the proxy would accept the target as it is in `table`. This blocks the thread until it has replied.
     ///
     /// # Errors
-    /// If it doesn't reply.
-    pub fn judge(&mut self, table: &XdsResources) -> Result<TrialResult, NoReply> {
-        for config in self.configs(&table.without_slots()) {
+    /// If it doesn't reply, or if it would get the target and there is no trial for that.
+    pub fn judge(&mut self, table: &XdsResources) -> Result<TrialResult, TrialError> {
+        let table = table.without_slots();
+        let configs = self.configs(&table);
+        if configs.is_empty() && self.is_target_sent(&table) {
+            return Err(TrialError::NoTrial);
+        }
+        for config in configs {
             let result = match self.results.get(&config.identity) {
                 Some(known) => known.clone(),
                 None => self.send(config)?,
@@ -103,13 +114,17 @@ impl Trials {
         Ok(TrialResult::Accepted)
     }
 
-    /// Whether `table` has the target, and no trial can show what is wrong with it, as with a generic secret.
-    pub fn has_no_trial(&self, table: &XdsResources) -> bool {
-        let mut names = table
-            .of(self.target.kind)
-            .iter()
-            .map(|resource| without_hashes(&resource.name));
-        names.any(|name| name == without_hashes(&self.target.name)) && self.configs(&table.without_slots()).is_empty()
+    /// Whether a proxy with `table` gets the target. It requests only the secrets that something refers to.
+    fn is_target_sent(&self, table: &XdsResources) -> bool {
+        let is_referred_to = |name: &str| {
+            let kinds = [ResourceType::Listener, ResourceType::Route, ResourceType::Cluster];
+            let mut users = kinds.into_iter().flat_map(|kind| table.of(kind).iter());
+            users.any(|user| may_mention(&user.body, name))
+        };
+        table.of(self.target.kind).iter().any(|resource| {
+            without_hashes(&resource.name) == without_hashes(&self.target.name)
+                && (self.target.kind != ResourceType::Secret || is_referred_to(&resource.name))
+        })
     }
 
     /// What must be accepted for the target in `table`. Without some objects it may have another name, so resources
@@ -143,7 +158,7 @@ impl Trials {
         configs
     }
 
-    fn send(&mut self, config: TrialConfig) -> Result<TrialResult, NoReply> {
+    fn send(&mut self, config: TrialConfig) -> Result<TrialResult, TrialError> {
         let TrialConfig {
             kind,
             body,
@@ -158,7 +173,7 @@ impl Trials {
         };
         self.ledger.send_trial(&self.target.ir_key, &self.target.node, request);
 
-        let result = match replies.recv_timeout(REPLY_TIMEOUT).map_err(|_| NoReply)? {
+        let result = match replies.recv_timeout(REPLY_TIMEOUT).map_err(|_| TrialError::NoReply)? {
             Some(error) if !error.contains(&self.address.to_string()) => TrialResult::Rejected(self.message(&error)),
             Some(_) | None => {
                 self.accepted_routes.extend(routes);
@@ -185,4 +200,26 @@ fn named(mut body: Vec<u8>) -> Resource {
     const NAME_FIELD: u32 = 1;
     put_field(&mut body, NAME_FIELD, NAME.as_bytes());
     Resource::new(NAME, body)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fake_envoy::table;
+
+    #[test]
+    fn secret_without_a_trial_is_accepted_only_if_the_proxy_would_not_get_it() {
+        let target = TrialTarget {
+            ir_key: "key".into(),
+            node: "proxy".into(),
+            kind: ResourceType::Secret,
+            name: "token".into(),
+        };
+        let used = table(&["secret token 1", "route r token"]);
+        let mut trials = Trials::new(Ledger::new(), target, &used);
+        assert_eq!(trials.judge(&used), Err(TrialError::NoTrial));
+        for unsent in [table(&["secret token 1", "route r 1"]), table(&["route r 1"])] {
+            assert_eq!(trials.judge(&unsent), Ok(TrialResult::Accepted));
+        }
+    }
 }
