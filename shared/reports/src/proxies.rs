@@ -474,7 +474,8 @@ fn served_type(
         served.state = ProxyState::Warming;
         served.why = why;
         served.blame = first_object_named_in(context, name);
-    } else if acked.as_ref() == Some(&latest) {
+    } else if acked.as_ref() == Some(&latest) && held.is_empty() {
+        // A response has the version of the whole type, even if it leaves out a change that is pending.
         served.state = ProxyState::Current;
     } else if let Some((PendingUpdate { name, because }, others)) = held.split_first() {
         let others = and_more(others.len(), "change");
@@ -603,6 +604,19 @@ mod tests {
             (ProxyState::Behind, Some("00112233"))
         );
         assert_eq!(served_type_of(None).why, "never requested");
+    }
+
+    #[test]
+    fn a_type_with_a_pending_change_is_behind_although_its_latest_version_is_acknowledged() {
+        let latest = table().of(ResourceType::Route).version_info();
+        let mut waiting = delivery(Some(&latest));
+        waiting.held.push(PendingUpdate {
+            name: "edge".to_owned(),
+            because: "filter lua is not acknowledged yet".to_owned(),
+        });
+        let served = served_type_of(Some(waiting));
+        assert_eq!(served.state, ProxyState::Behind);
+        assert_eq!(served.why, "edge is pending: filter lua is not acknowledged yet");
     }
 
     #[test]
