@@ -2,41 +2,36 @@
 
 use std::collections::BTreeSet;
 
-use gateway_ir::patch::JsonPatchConfig;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_ir::patch::EnvoyPatchPolicy;
 use gateway_ir::xds::Xds;
 
-use super::credential_injector::movable_credentials;
+use super::no_slots::{MAX_FILTER_CHAINS, NoSlots};
+use super::patch_targets::may_touch_filters;
 use crate::listener::late_headers::standing_local_reply_config;
 use crate::listener::sockets::listeners_by_port;
 use crate::options::XdsBuildOptions;
-use crate::table::ResourceType;
 use crate::table::slot_plan::SlotInputs;
 
-/// The slots of a filter chain take 35 KiB of its listener, and 24 subscriptions in each proxy.
-const MAX_FILTER_CHAINS: usize = 100;
-
-/// What shows that a patch adds, changes, configures or names an HTTP filter, in lower case and without underscores.
-const FILTER_WORDS: [&str; 6] = [
-    "httpfilters",
-    "filters.http.",
-    "perfilterconfig",
-    "ratelimits",
-    "cors",
-    "routeconfigname",
-];
-
 impl SlotInputs {
-    /// The inputs for the fleet with this `ir`. `None` if it needs Envoy Gateway's list of filters.
-    pub fn of(ir: &Xds, options: &XdsBuildOptions) -> Option<Self> {
-        let mut patches = ir.envoy_patch_policies.iter().flat_map(|policy| &policy.json_patches);
-        if !options.extension_servers.is_empty() || patches.any(may_concern_filters) {
-            return None;
+    /// The inputs for the fleet with this `ir`.
+    ///
+    /// # Errors
+    /// When it needs Envoy Gateway's list of filters.
+    pub fn of(ir: &Xds, options: &XdsBuildOptions) -> Result<Self, NoSlots> {
+        if !options.extension_servers.is_empty() {
+            return Err(NoSlots::ExtensionServer);
+        }
+        for policy in &ir.envoy_patch_policies {
+            if let Some(index) = patch_that_ends_slots(policy) {
+                return Err(NoSlots::Patch {
+                    policy: Some(ObjectKey::new(&policy.status.namespace, &policy.status.name)),
+                    index,
+                });
+            }
         }
 
-        let mut inputs = Self {
-            credentials: movable_credentials(ir),
-            ..Self::default()
-        };
+        let mut inputs = Self::default();
         let mut chains = BTreeSet::new();
         for ((_, number), port) in listeners_by_port(ir) {
             if !port.http.is_empty() && !port.tcp.is_empty() {
@@ -52,22 +47,19 @@ impl SlotInputs {
                 }
             }
         }
-        (chains.len() <= MAX_FILTER_CHAINS).then_some(inputs)
+        if chains.len() > MAX_FILTER_CHAINS {
+            return Err(NoSlots::TooManyChains(chains.len()));
+        }
+        Ok(inputs)
     }
 }
 
-fn may_concern_filters(patch: &JsonPatchConfig) -> bool {
-    let kind = ResourceType::from_type_url(&patch.r#type);
-    if !matches!(kind, Some(ResourceType::Listener | ResourceType::Route)) {
-        return false;
+/// The index of the first patch of `policy` that slots can't follow. One whose target is missing counts, because it
+/// applies as soon as that exists.
+pub fn patch_that_ends_slots(policy: &EnvoyPatchPolicy) -> Option<usize> {
+    let patches = &policy.json_patches;
+    if policy.status.is_refused() || patches.iter().any(|patch| patch.operation.validate().is_some()) {
+        return None;
     }
-    let json_path = patch.operation.json_path.as_deref().unwrap_or_default();
-    if kind == Some(ResourceType::Listener) && json_path.contains("..") {
-        return true;
-    }
-    let Ok(text) = serde_json::to_string(&patch.operation) else {
-        return true;
-    };
-    let text = text.to_lowercase().replace('_', "");
-    FILTER_WORDS.iter().any(|word| text.contains(word))
+    patches.iter().position(may_touch_filters)
 }

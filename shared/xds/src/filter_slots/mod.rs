@@ -8,19 +8,23 @@
 
 mod assignment;
 mod basic_auth;
-pub(crate) mod credential_injector;
 mod inputs;
 mod jwt;
 mod kinds;
 pub(crate) mod listeners;
 mod local_rate_limit;
+mod no_slots;
 mod parts;
+mod patch_targets;
+mod path_steps;
 mod plan;
 mod renewal;
 mod routes;
 
 pub use assignment::{SlotContent, StateLoss};
+pub use inputs::patch_that_ends_slots;
 pub use kinds::{SLOT_TYPE_URL, refusing_filter, slot_filter_types, slot_resource};
+pub use no_slots::NoSlots;
 pub use renewal::{Renewals, latest_renewals, renewed_name, with_renewals};
 
 pub use crate::table::slot_plan::{SlotFilter, SlotInputs, SlotPlan};
