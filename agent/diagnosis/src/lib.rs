@@ -4,6 +4,7 @@ pub mod access;
 pub mod attribution;
 pub mod authentication;
 pub mod dashboard;
+pub mod drains;
 pub mod events;
 pub mod evidence;
 pub mod keeping;

@@ -7,6 +7,7 @@ use anyhow::{Context as _, bail};
 use gateway_agent_controller::leader::{self, Election};
 use gateway_agent_controller::status_writer::StatusWriter;
 use gateway_agent_controller::translation::LatestTranslation;
+use gateway_agent_diagnosis::drains::ListenerDrains;
 use gateway_agent_diagnosis::events::EventWriter;
 use gateway_agent_diagnosis::evidence::rate_limits::RateLimitStatus;
 use gateway_agent_diagnosis::unprotected::UnprotectedRoutes;
@@ -98,6 +99,8 @@ pub struct ClusterInputs {
     pub remote: Option<RemoteStatus>,
     /// The routes that stopped requiring authentication.
     pub unprotected: UnprotectedRoutes,
+    /// The listeners that began to drain.
+    pub drains: ListenerDrains,
 }
 
 impl ClusterSettings {
@@ -143,6 +146,7 @@ impl ClusterSettings {
             rate_limits,
             remote,
             unprotected,
+            drains,
         } = inputs;
         let reconciler = Reconciler {
             client: client.clone(),
@@ -167,6 +171,7 @@ impl ClusterSettings {
             live: live.clone(),
             rate_limits,
             unprotected,
+            drains,
         };
         tasks.spawn_essential("telling Events", events.run(stop.clone()));
         let status_cache = StatusCache::default();

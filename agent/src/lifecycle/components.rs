@@ -13,6 +13,7 @@ use gateway_agent_controller::translation::{
 };
 use gateway_agent_controller::{extension_servers, externals};
 use gateway_agent_diagnosis::access::Access;
+use gateway_agent_diagnosis::drains::ListenerDrains;
 use gateway_agent_diagnosis::events::Publisher;
 use gateway_agent_diagnosis::evidence::EvidenceSources;
 use gateway_agent_diagnosis::evidence::peers::Peers;
@@ -367,8 +368,9 @@ impl<'s> Components<'s> {
         rate_limits: Option<RateLimitStatus>,
         remote: Option<RemoteStatus>,
     ) -> Option<ClusterHandles> {
-        // Without a cluster there are no Events, but the log and the metric still report these routes.
+        // Without a cluster there are no Events, but the log and the metric still report these routes and drains.
         let unprotected = UnprotectedRoutes::start(self.latest.clone(), &self.metrics, &self.tasks);
+        let drains = ListenerDrains::start(self.latest.clone(), self.ledger.clone(), &self.metrics, &self.tasks);
 
         let cluster = self.settings.cluster.as_ref()?;
         let client = self.client.clone()?;
@@ -379,6 +381,7 @@ impl<'s> Components<'s> {
             rate_limits,
             remote,
             unprotected,
+            drains,
         };
         Some(cluster.start(client, inputs, &self.metrics, &self.tasks, &self.stop))
     }

@@ -5,6 +5,7 @@ const TARGETS: &[(&str, &str)] = &[
     ("access", "gateway_agent_diagnosis::access"),
     ("agent", "gateway_agent::lifecycle"),
     ("api", "gateway_agent_diagnosis::query_service"),
+    ("drains", "gateway_agent_diagnosis::drains"),
     ("events", "gateway_agent_diagnosis::events"),
     ("evidence", "gateway_agent_diagnosis::evidence"),
     ("extension_servers", "gateway_agent_controller::extension_servers"),

@@ -21,6 +21,8 @@ pub struct NodeDelivery {
     pub connected_since: SystemTime,
     /// Whether its newest stream uses Delta xDS.
     pub delta: bool,
+    /// Why it gets no filter slots even if its fleet has them, worded to follow "with".
+    pub without_slots: Option<&'static str>,
     /// The version of the snapshot its streams work towards ([`super::cache::Snapshot::version`]); `None`: it waits for
     /// one.
     pub snapshot: Option<String>,
@@ -171,6 +173,7 @@ pub struct Ledger {
     streams: Arc<Mutex<Streams>>,
     nacked: Arc<Notify>,
     older_connected: Arc<Notify>,
+    slots_used_up: Arc<Notify>,
 }
 
 #[derive(Debug, Default)]
@@ -179,6 +182,8 @@ struct Streams {
     open: BTreeMap<u64, NodeDelivery>,
     /// Where the open streams take trials. A search sends one at a time.
     trials: BTreeMap<u64, mpsc::UnboundedSender<TrialRequest>>,
+    /// What [`Ledger::used_up_slots`] hasn't returned yet.
+    used_up_slots: Vec<(Arc<str>, String)>,
 }
 
 /// A handle to one stream's ledger entry. Dropping it removes the entry.
@@ -204,6 +209,7 @@ impl Ledger {
                 node,
                 connected_since: at,
                 delta,
+                without_slots: None,
                 snapshot: None,
                 types: BTreeMap::new(),
             };
@@ -258,6 +264,13 @@ impl Ledger {
         self.nacked.notified().await;
     }
 
+    /// Waits until a proxy drains a listener to get empty slots. Returns the IR key and route configuration of each such
+    /// drain since the last call. Supports only one waiter at a time.
+    pub async fn used_up_slots(&self) -> Vec<(Arc<str>, String)> {
+        self.slots_used_up.notified().await;
+        self.with(|streams| std::mem::take(&mut streams.used_up_slots))
+    }
+
     /// Passes `request` to the newest stream for its type of the proxy `node`. Without one, it gets no reply.
     pub(crate) fn send_trial(&self, ir_key: &str, node: &str, request: TrialRequest) {
         self.with(|streams| {
@@ -293,11 +306,13 @@ impl NodeDelivery {
             node: _,
             connected_since,
             delta,
+            without_slots,
             snapshot,
             types,
         } = younger;
         self.connected_since = self.connected_since.min(*connected_since);
         self.delta = *delta;
+        self.without_slots = *without_slots;
         if snapshot.is_some() {
             self.snapshot.clone_from(snapshot);
         }
@@ -317,6 +332,18 @@ impl StreamEntry {
     pub fn record_nack(&self, kind: ResourceType, rejection: NackedResponse) {
         self.update(kind, |delivery| delivery.rejected = Some(rejection));
         self.ledger.nacked.notify_one();
+    }
+
+    /// Records why the proxy gets no filter slots.
+    pub(crate) fn record_without_slots(&self, cause: &'static str) {
+        self.with(|delivery| delivery.without_slots = Some(cause));
+    }
+
+    /// Records that a proxy of the fleet `ir_key` drains the listener with these `routes`, whose slots are used up.
+    pub(crate) fn record_used_up_slots(&self, ir_key: &Arc<str>, routes: &str) {
+        let drain = (Arc::clone(ir_key), routes.to_owned());
+        self.ledger.with(|streams| streams.used_up_slots.push(drain));
+        self.ledger.slots_used_up.notify_one();
     }
 
     /// The trials for this stream.

@@ -176,6 +176,13 @@ async fn run<R: Request>(
     let is_delta_ads = only.is_none() && R::VARIANT == XdsVariant::Delta;
     session.stream.supports_slots = is_delta_ads && first.node().is_some_and(has_slot_filters);
     session.stream.supports_preload = is_delta_ads && first.node().is_some_and(is_envoy);
+    if !is_delta_ads {
+        let cause = "a bootstrap that doesn't use Delta xDS over ADS";
+        session.ledger_entry.record_without_slots(cause);
+    } else if !first.node().is_some_and(has_slot_filters) {
+        let cause = "a build of Envoy that lacks one of the standard HTTP filters";
+        session.ledger_entry.record_without_slots(cause);
+    }
     let mut trial_requests = session.ledger_entry.receive_trials();
     session.on_request(&first)?;
     // The first request is large: it lists every extension and resource that the proxy has.
@@ -514,6 +521,8 @@ impl<R: Request> Session<R> {
                 listener = without_content_hash(&routes),
                 "draining a listener, because replaced JWT filters with a remote JWKS have used up its filter slots"
             );
+            self.ledger_entry
+                .record_used_up_slots(&self.node.ir_key, without_content_hash(&routes));
         }
     }
 

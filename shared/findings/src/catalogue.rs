@@ -471,7 +471,8 @@ catalogue! {
     DRAINS_CONNECTIONS = 2289, Info, "The change drains a listener's connections",
         Envoy, Lasting, Mistake, of Object, rests on [], means [],
         "Only `diff` and `analyze --against` report this. Envoy replaces the listener, and closes its WebSockets, gRPC \
-         streams and TCP connections after the drain time, also those of other Routes. Short requests don't fail.",
+         streams and TCP connections after the drain time, also those of other Routes. Short requests don't fail. A change \
+         of the cluster of an external processor with streamed bodies cuts only the streams that it processes.",
         "Apply the change at a time when clients can reconnect, or give the Route a listener of its own.";
     PROXY_SETTING_IGNORED = 2290, Warning, "An invalid setting of an EnvoyProxy is ignored",
         Envoy, Lasting, Mistake, of Object, rests on [EnvoyProxy], means [],
@@ -487,6 +488,11 @@ catalogue! {
         "The agent accepts the value, but the CRDs of Envoy Gateway 1.10 don't: a relative path of a dynamic module, a \
          Wasm name of more than 253 characters, or more than 64 `loadBalancerSourceRanges`.",
         "Change the value before you apply the manifest to a cluster with those CRDs.";
+    ENDS_FILTER_SLOTS = 2293, Info, "The change ends a Gateway's filter slots",
+        Envoy, Lasting, Mistake, of Object, rests on [], means [],
+        "Only `diff` and `analyze --against` report this. Without filter slots, the filters of all policies are in the \
+         listener. Most edits of a policy then drain it, for as long as the cause exists.",
+        "Avoid the cause that the finding names, or accept the drains.";
     SNAPSHOT_HELD_BACK = 3101, Error, "The snapshot wasn't published",
         Envoy, Lasting, Mistake, of Fleet, rests on [], means [EarlierVersionServes],
         "The latest translation failed validation, or an extension server failed. The proxies keep the configuration \

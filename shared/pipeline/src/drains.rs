@@ -1,9 +1,10 @@
 //! The connections that a change closes, by Gateway.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_translate::fleets::fleet::Fleet;
 use gateway_xds::table::XdsResources;
 use gateway_xds::{WireCache, XdsBuildOptions};
 
@@ -20,21 +21,38 @@ pub struct GatewayDrain {
     pub routes: Vec<Arc<str>>,
 }
 
-/// What would drain if the fleet `ir_key` went from `before` to `after`, which are outputs of [`super::run`].
-pub fn predicted(before: &PipelineOutput, after: &PipelineOutput, ir_key: &str) -> Vec<GatewayDrain> {
-    let is_changed = match (before.snapshots.get(ir_key), after.snapshots.get(ir_key)) {
-        (Some(old), Some(new)) => !old.table.has_versions_of(&new.table) && new.open.is_empty() == old.open.is_empty(),
-        _ => false,
+/// What a change would close.
+#[derive(Clone, Debug, Default)]
+pub struct PredictedClosings {
+    /// The connections of listeners that drain.
+    pub drains: Vec<GatewayDrain>,
+    /// The streams that lose their external processor.
+    pub cuts: Vec<GatewayDrain>,
+}
+
+/// What would be closed if the fleet `ir_key` went from `before` to `after`, which are outputs of [`super::run`].
+pub fn predicted(before: &PipelineOutput, after: &PipelineOutput, ir_key: &str) -> PredictedClosings {
+    let (Some(old), Some(new)) = (before.snapshots.get(ir_key), after.snapshots.get(ir_key)) else {
+        return PredictedClosings::default();
     };
+    // A patch that isn't applied, or another version of Envoy, can end the slots of an unchanged table.
+    let is_changed = !old.table.has_versions_of(&new.table)
+        || before.slot_inputs(ir_key).is_ok() != after.slot_inputs(ir_key).is_ok();
     let mut cache = WireCache::default();
     if is_changed
+        && new.open.is_empty() == old.open.is_empty()
         && !after.translation.keeps_current_config(ir_key)
-        && let Some(old) = before.wire(ir_key, &before.service_backends(), &mut cache)
-        && let Some(new) = after.wire(ir_key, &after.service_backends(), &mut cache)
+        && let Some(ir) = before.translation.xds.get(ir_key)
+        && let Some(fleet) = before.translation.fleets.get(ir_key)
+        && let Some(old) = before.wire(ir_key, &before.name_inputs(), &mut cache)
+        && let Some(new) = after.wire(ir_key, &after.name_inputs(), &mut cache)
     {
-        return drains(before, ir_key, &old.resources, &new.resources);
+        return PredictedClosings {
+            drains: drains(before, ir_key, &old.resources, &new.resources),
+            cuts: by_gateway(fleet, &old.resources.cut_by(&new.resources, ir)),
+        };
     }
-    Vec::new()
+    PredictedClosings::default()
 }
 
 /// What drains in the fleet `ir_key` between two outputs of [`super::run_for_proxies`].
@@ -54,7 +72,11 @@ fn drains(before: &PipelineOutput, ir_key: &str, old: &XdsResources, new: &XdsRe
     ) else {
         return Vec::new();
     };
-    let drained = old.drained_by(new, ir, &XdsBuildOptions::from(&before.config));
+    by_gateway(fleet, &old.drained_by(new, ir, &XdsBuildOptions::from(&before.config)))
+}
+
+/// Groups the `drained` IR routes of each IR listener.
+fn by_gateway(fleet: &Fleet, drained: &BTreeMap<&str, Vec<Arc<str>>>) -> Vec<GatewayDrain> {
     let mut drains = Vec::new();
     for context in &fleet.gateways {
         let mut drain = GatewayDrain {
@@ -62,7 +84,7 @@ fn drains(before: &PipelineOutput, ir_key: &str, old: &XdsResources, new: &XdsRe
             listeners: BTreeSet::new(),
             routes: Vec::new(),
         };
-        for (ir_name, routes) in &drained {
+        for (ir_name, routes) in drained {
             if let Some(listener) = context.listener(ir_name)
                 && !routes.is_empty()
             {

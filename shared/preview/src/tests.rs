@@ -238,3 +238,70 @@ fn preview_of_a_changed_secret_contains_no_secret_value() {
         "{json}"
     );
 }
+
+/// The code and cause of each new finding, if the agent serves `existing` with its default flags.
+fn new_findings_of_agent(existing: &str, manifests: &str) -> Vec<String> {
+    let mut before: Resources = objects(&format!("{BEFORE}---\n{existing}")).into_iter().collect();
+    before.set_runtime_flags(Arc::default());
+    let config = Config {
+        envoy_patch_policy_enabled: true,
+        ..Config::default()
+    };
+    let mut findings = preview(&before, &objects(manifests), &config, &VisibleObjects::Everything).findings;
+    findings.retain(|judged| judged.state == FindingState::New);
+    let texts = findings
+        .iter()
+        .map(|PreviewFinding { finding, .. }| format!("{} {}", finding.code, finding.cause));
+    texts.collect()
+}
+
+#[test]
+fn preview_of_a_patch_announces_the_end_of_the_slots_only_if_it_reaches_a_filter() {
+    let patch = |operation: &str| {
+        format!(
+            "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyPatchPolicy\nmetadata: {{name: own, namespace: shop}}\n\
+             spec: {{targetRef: {{group: gateway.networking.k8s.io, kind: Gateway, name: edge}}, type: JSONPatch, jsonPatches: \
+             [{{type: type.googleapis.com/envoy.config.route.v3.RouteConfiguration, name: shop/edge/http, operation: {operation}}}]}}"
+        )
+    };
+    let header = patch("{op: add, path: /response_headers_to_remove, value: [cors]}");
+    assert_eq!(new_findings_of_agent("", &header), [""; 0]);
+
+    let cors = patch("{op: add, path: /virtual_hosts/0/cors, value: {max_age: '1'}}");
+    let findings = new_findings_of_agent("", &cors).join("\n");
+    assert!(
+        findings.contains("EGX-2289 Envoy will drain listener http"),
+        "{findings}"
+    );
+    let ended = "EGX-2293 the Gateway loses its filter slots, because spec.jsonPatches[0] of EnvoyPatchPolicy shop/own";
+    assert!(findings.contains(ended), "{findings}");
+    assert_eq!(new_findings_of_agent(&cors, &cors), [""; 0]);
+}
+
+#[test]
+fn preview_of_another_cluster_for_a_processor_announces_cut_streams_only_if_they_need_it() {
+    let policy = |settings: &str| {
+        format!(
+            "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyExtensionPolicy\nmetadata: {{name: own, namespace: shop}}\n\
+             spec: {{targetRefs: [{{group: gateway.networking.k8s.io, kind: HTTPRoute, name: cart}}], \
+             extProc: [{{backendRefs: [{{name: cart, port: 80}}], {settings}}}]}}"
+        )
+    };
+    let streamed = "processingMode: {response: {body: Streamed}}";
+    let breaker = "backendSettings: {circuitBreaker: {maxConnections: 7}}";
+    for (mode, change, is_cut) in [
+        (streamed, breaker, true),
+        (streamed, "messageTimeout: 3s", false),
+        (&format!("{streamed}, failOpen: true"), breaker, false),
+        ("processingMode: {response: {}}", breaker, false),
+    ] {
+        let findings = new_findings_of_agent(&policy(mode), &policy(&format!("{mode}, {change}")));
+        assert_eq!(findings.len(), usize::from(is_cut), "{mode}, {change}: {findings:?}");
+        for finding in findings {
+            assert!(
+                finding.ends_with("cuts the open streams of HTTPRoute shop/cart"),
+                "{finding}"
+            );
+        }
+    }
+}

@@ -14,6 +14,7 @@ const WITHOUT_A_MISTAKE: &[(&str, &str)] = &[
     ("EGX-2212", "a moment until an external server has answered"),
     ("EGX-2219", "only `diff` reports it"),
     ("EGX-2289", "only `diff` reports it"),
+    ("EGX-2293", "only `diff` reports it"),
     (
         "EGX-2223",
         "only in a tree of files; the integration tests of trees cover it",

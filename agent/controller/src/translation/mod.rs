@@ -475,6 +475,7 @@ fn publish(
         );
     }
     let replaced = publish_snapshots(&outcome, now, &trace, outputs);
+    log_filter_slots(before.as_ref().map(|before| &*before.outcome), &outcome);
     remove_unused_snapshots(&outcome, before.as_deref(), now, outputs);
     if let Some(before) = &before {
         record_changes(before, &outcome, &loaded, outputs);
@@ -582,6 +583,29 @@ fn log_metadata_readers(key: &str, previous: Option<&Snapshot>, snapshot: &pipel
             info!(ir_key = %key, "nothing reads metadata; removing it from the proxies after their drain time");
         }
         Some(_) | None => {}
+    }
+}
+
+/// Logs each fleet that begins without filter slots, loses them, gets them back, or lacks them for another cause.
+fn log_filter_slots(before: Option<&PipelineOutput>, after: &PipelineOutput) {
+    for (key, ir) in &after.translation.xds {
+        let old_ir = before.and_then(|before| before.translation.xds.get(key));
+        let is_unchanged = old_ir.is_some_and(|old| Arc::ptr_eq(old, ir))
+            && before.is_some_and(|before| before.envoy_version(key) == after.envoy_version(key));
+        if is_unchanged {
+            continue;
+        }
+        let old_cause = match before {
+            Some(before) if old_ir.is_some() => before.slot_inputs(key).err(),
+            _ => None,
+        };
+        match after.slot_inputs(key).err() {
+            cause if cause == old_cause => {}
+            Some(cause) => {
+                info!(ir_key = %key, %cause, "the fleet has no filter slots, so most edits of a policy drain a listener");
+            }
+            None => info!(ir_key = %key, "the fleet has filter slots again"),
+        }
     }
 }
 

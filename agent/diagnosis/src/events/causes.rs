@@ -21,6 +21,7 @@ use gateway_translate::status::unenforced::unenforced_policies;
 use gateway_xds::table::ResourceType;
 use k8s_openapi::api::core::v1::ObjectReference;
 
+use crate::drains::ListenerDrain;
 use crate::unprotected::UnprotectedRoute;
 
 /// The longest note of an Event, in bytes (the API's limit is 1024).
@@ -192,6 +193,17 @@ impl PendingEvent {
     pub(super) fn unprotected(route: &UnprotectedRoute) -> Self {
         let UnprotectedRoute { id, uid, message } = route;
         Self::on_route(id, uid.as_deref(), "AuthenticationRemoved", message.clone())
+    }
+
+    /// The Event on a Gateway of `outcome` that drains.
+    pub(super) fn drain(drain: ListenerDrain, outcome: &PipelineOutput) -> Self {
+        let metadata = outcome.resources.metadata("Gateway", &drain.gateway);
+        let uid = metadata.and_then(|metadata| metadata.uid.as_deref());
+        Self {
+            regarding: reference(Gateway::ROW.names(), &drain.gateway, uid),
+            reason: "ListenerDrained",
+            note: truncate_note(drain.note),
+        }
     }
 
     /// An Event on the route `id`.

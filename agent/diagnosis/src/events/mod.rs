@@ -1,6 +1,6 @@
 //! Emits Events, as shown by `kubectl describe`, on objects whose configuration a proxy rejects or that can't be
-//! served, and on routes that stop requiring authentication or whose traffic fails. Each replica reports on the
-//! proxies connected to it.
+//! served, on Gateways that drain, and on routes that stop requiring authentication or whose traffic fails. Each
+//! replica reports on the proxies connected to it.
 
 mod causes;
 mod recorder;
@@ -22,6 +22,7 @@ use tokio::sync::watch::Receiver;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
+use crate::drains::ListenerDrains;
 use crate::evidence::rate_limits::RateLimitStatus;
 use crate::unprotected::UnprotectedRoutes;
 use causes::{EventCause, EventThrottle, PendingEvent};
@@ -33,6 +34,8 @@ const PERIOD: Duration = Duration::from_secs(2);
 const SERVICE_PERIOD: Duration = Duration::from_secs(15);
 /// The most Events on unprotected routes in one [`PERIOD`].
 const UNPROTECTED_PER_PERIOD: usize = 20;
+/// The same for drains.
+const DRAINS_PER_PERIOD: usize = 20;
 /// How long a replica that doesn't lead keeps an unprotected route, in case the leader has died without reporting it.
 const STANDBY_RETENTION: Duration = Duration::from_mins(1);
 /// How long the Event on an unprotected route is retried.
@@ -62,6 +65,8 @@ pub struct EventWriter {
     pub rate_limits: Option<RateLimitStatus>,
     /// The routes that stopped requiring authentication.
     pub unprotected: UnprotectedRoutes,
+    /// The listeners that began to drain.
+    pub drains: ListenerDrains,
 }
 
 impl EventWriter {
@@ -77,6 +82,7 @@ impl EventWriter {
             live,
             rate_limits,
             unprotected,
+            drains,
         } = self;
         let mut publisher = Publisher::new(client, controller, pod);
         let mut throttle = EventThrottle::default();
@@ -96,6 +102,11 @@ impl EventWriter {
                 unprotected.drop_older_than(STANDBY_RETENTION);
             }
 
+            for drain in drains.take(is_leader, DRAINS_PER_PERIOD) {
+                let event = PendingEvent::drain(drain, &translated.outcome);
+                // `publish_as` logs the Event and a failure to write it. The metric has the drain too.
+                drop(publisher.publish_as(event, EventType::Normal, CONFIGURE).await);
+            }
             for problem in throttle.take_due(problems, Instant::now()) {
                 publisher.report(problem, &translated).await;
             }

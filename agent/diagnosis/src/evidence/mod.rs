@@ -223,6 +223,14 @@ impl EvidenceSources {
             .collect()
     }
 
+    /// The IR key of each proxy of this agent that can't use filter slots, and why.
+    pub(crate) fn proxies_without_slots(&self) -> Vec<(Arc<str>, &'static str)> {
+        let proxies = self.ledger.read().into_iter();
+        proxies
+            .filter_map(|proxy| Some((proxy.node.ir_key, proxy.without_slots?)))
+            .collect()
+    }
+
     /// The proxies connected to any agent, and a sentence for each agent whose proxies are missing. Other agents are
     /// only queried if `concern` has a fleet.
     async fn proxies_and_gaps(&self, concern: &EvidenceScope) -> (Vec<FleetProxy>, Vec<String>) {
@@ -554,6 +562,7 @@ fn proxy_facts(delivery: &NodeDelivery, agent: &str, now: SystemTime) -> ProxyFa
         node,
         connected_since,
         delta: _,
+        without_slots: _,
         snapshot: _,
         types,
     } = delivery;

@@ -92,11 +92,13 @@ struct ResponseInputs {
     translated: Arc<PublishedTranslation>,
     sources: Sources,
     live: LiveEvidence,
+    without_slots: Vec<(Arc<str>, &'static str)>,
 }
 
 impl ResponseInputs {
     fn context(&self) -> ExplainContext<'_> {
         ExplainContext::new(&self.translated.outcome, &self.sources, Some(&self.live))
+            .with_proxies_without_slots(self.without_slots.clone())
     }
 }
 
@@ -169,6 +171,7 @@ impl ExplainService {
             translated,
             sources,
             live,
+            without_slots: self.evidence.proxies_without_slots(),
         };
         tokio::task::spawn_blocking(move || make(&inputs.context().with_visibility(nameable)))
             .await

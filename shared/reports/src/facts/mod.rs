@@ -85,6 +85,8 @@ pub struct ExplainContext<'a> {
     pub(crate) routes_by_host: RefCell<BTreeMap<String, RoutesByHost>>,
     /// By proxy: what blocks its start, and the fix. Filled on first use.
     pub(crate) blocked_starts: RefCell<BTreeMap<String, (String, &'static str)>>,
+    /// The IR key of each proxy that can't use filter slots, and why.
+    pub(crate) proxies_without_slots: Vec<(Arc<str>, &'static str)>,
     /// Which objects suggestions may name.
     visible: VisibleObjects,
     /// The other controllers and the context of their adopted translation, if any object is theirs.
@@ -118,6 +120,7 @@ impl<'a> ExplainContext<'a> {
             policy_problems: OnceCell::new(),
             routes_by_host: RefCell::new(BTreeMap::new()),
             blocked_starts: RefCell::new(BTreeMap::new()),
+            proxies_without_slots: Vec::new(),
             visible: VisibleObjects::Everything,
             others: None,
             is_adopted: false,
@@ -150,6 +153,21 @@ impl<'a> ExplainContext<'a> {
             }
         }
         self
+    }
+
+    /// Says which proxies can't use filter slots: the IR key of each, and the cause, worded to follow "with".
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_proxies_without_slots(mut self, proxies: Vec<(Arc<str>, &'static str)>) -> Self {
+        self.proxies_without_slots = proxies;
+        self
+    }
+
+    /// Whether the translation is what the agent serves, or would serve for files. A cluster that was read without an
+    /// agent may have another controller.
+    #[doc(hidden)]
+    pub const fn is_of_agent(&self) -> bool {
+        !self.is_adopted && (self.live.is_some() || self.sources.cluster.is_none())
     }
 
     /// The other controllers, if any object is theirs.

@@ -6,7 +6,7 @@ use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_findings::catalogue;
 use gateway_findings::problem::{LayerResult, Problem};
-use gateway_findings::report::{LayerName, Severity};
+use gateway_findings::report::{LayerName, Severity, Verdict};
 use gateway_findings::words::{count, list};
 use gateway_infra as infra;
 use gateway_ir::xds::Xds;
@@ -14,6 +14,7 @@ use gateway_translate::fleets::envoy_proxy;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_translate::parent::{Parent, ParentKind};
 
+use super::filter_slots;
 use crate::checks::{certificate, extensions};
 use crate::facts::{ExplainContext, manifest_of, provenance, value_at};
 use crate::layers::attachment::conflict_problem;
@@ -42,6 +43,9 @@ pub(crate) fn layers(context: &ExplainContext<'_>, gateway: &Gateway) -> Vec<Lay
     let mut snapshot = snapshot::layer(context, &subject, &provenance);
     for ir_key in &ir_keys {
         patches::add_unapplied(context, ir_key, &mut snapshot, |scope| scope.has_gateway(&key));
+        if snapshot.verdict == Verdict::Yes {
+            snapshot.evidence.extend(filter_slots::of_fleet(context, ir_key));
+        }
     }
     vec![
         attachment(context, gateway, gateway_context),

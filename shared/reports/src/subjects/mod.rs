@@ -2,6 +2,7 @@
 
 pub(crate) mod effective_policies;
 mod extension;
+mod filter_slots;
 pub(crate) mod gateway;
 pub(crate) mod gateway_class;
 pub mod listener;

@@ -17,7 +17,7 @@ use gateway_translate::status::places::PolicyAncestors;
 use gateway_translate::status::policies::decisions;
 use gateway_xds::table::ResourceType;
 
-use super::{extension, target};
+use super::{extension, filter_slots, target};
 use crate::checks;
 use crate::facts::{ExplainContext, provenance, sources, value_at};
 use crate::layers::intermediate::policy_fault::{diagnostic_problem, problem_type};
@@ -38,10 +38,13 @@ pub(crate) fn layers(context: &ExplainContext<'_>, object: &RawObject) -> (Strin
         .extend(target::missing_targets(context, &subject, object, effect));
 
     let provenance = provenance::of_policy(context, object);
+    let mut snapshot =
+        patch_layer(context, &subject, object).unwrap_or_else(|| snapshot::layer(context, &subject, &provenance));
+    snapshot.evidence.extend(filter_slots::of_patch(context, &object.id));
     let layers = vec![
         attachment,
         ir_layer(context, &subject, object),
-        patch_layer(context, &subject, object).unwrap_or_else(|| snapshot::layer(context, &subject, &provenance)),
+        snapshot,
         delivery::layer(context, &subject, &provenance),
         traffic::layer(context, &subject, &provenance),
     ];

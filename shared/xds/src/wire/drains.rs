@@ -1,8 +1,10 @@
-//! Finds the filter chains whose connections Envoy drains when it gets another version of a fleet's listeners.
+//! Finds the connections that Envoy drains, and the streams that it cuts, when it gets another version of a fleet.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use gateway_api::envoy_extension_policy::ext_proc::ExtProcBodyProcessingMode;
+use gateway_ir::extensions::ext_proc::ExtProc;
 use gateway_ir::xds::Xds;
 
 use super::shapes::{FieldContent, LISTENER, content_at, shaped_fields, text};
@@ -47,6 +49,33 @@ impl XdsResources {
         drained
     }
 
+    /// The IR routes whose open streams are cut by the `newer` resources, by IR listener. Envoy resets its streams to an
+    /// external processor when the cluster of that is replaced or removed.
+    #[doc(hidden)]
+    pub fn cut_by<'i>(&self, newer: &Self, ir: &'i Xds) -> BTreeMap<&'i str, Vec<Arc<str>>> {
+        let is_replaced = |processor: &ExtProc| {
+            let mut clusters = self
+                .of(ResourceType::Cluster)
+                .by_usual_name(&processor.destination.name);
+            clusters.any(|old| {
+                let new = newer.of(ResourceType::Cluster).get(&old.name);
+                new.is_none_or(|new| new.version != old.version)
+            })
+        };
+        let mut cut: BTreeMap<&str, Vec<Arc<str>>> = BTreeMap::new();
+        for listener in &ir.http {
+            for route in listener.routes.iter() {
+                let mut processors = route.envoy_extensions.iter().flat_map(|all| &all.ext_procs);
+                if processors.any(|processor| is_needed_by_streams(processor) && is_replaced(processor)) {
+                    cut.entry(&listener.core.name)
+                        .or_default()
+                        .push(Arc::clone(&route.name));
+                }
+            }
+        }
+        cut
+    }
+
     /// A chain is named like its route configuration, or after its TCP or TLS route.
     fn drained_chains(&self, newer: &Self) -> BTreeSet<String> {
         let mut drained = BTreeSet::new();
@@ -65,6 +94,20 @@ impl XdsResources {
         }
         drained
     }
+}
+
+/// Whether a stream passes through `processor` for as long as it is open, and fails without it.
+fn is_needed_by_streams(processor: &ExtProc) -> bool {
+    use ExtProcBodyProcessingMode::{FullDuplexStreamed, Streamed};
+
+    let modes = [
+        processor.request_body_processing_mode,
+        processor.response_body_processing_mode,
+    ];
+    let is_streamed = modes
+        .iter()
+        .any(|mode| matches!(mode, Some(Streamed | FullDuplexStreamed)));
+    is_streamed && processor.fail_open != Some(true) && processor.shadow_mode != Some(true)
 }
 
 fn settings_and_chains(listener: &[u8]) -> (Vec<&[u8]>, BTreeSet<&[u8]>) {

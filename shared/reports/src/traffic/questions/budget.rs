@@ -25,6 +25,7 @@ pub(in crate::traffic) fn judge(
         {
             match event.detail.kind() {
                 EventKind::Endpoints { .. } => rollouts.push(event.at / 1000),
+                kind if kind.is_of_proxies() => {}
                 _ => edits.push(event.at / 1000),
             }
         }
