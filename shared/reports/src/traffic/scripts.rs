@@ -97,7 +97,8 @@ pub(super) fn problem(
     let mut problem = SCRIPT_FAILS.problem(setting.object, cause).at(setting.path);
 
     // The log covers all ports, and the caller must not see the error of another policy's script.
-    let own_error = latest_error.filter(|_| listeners.iter().all(|other| runs_only(other, &rule_scripts)));
+    let has_only_own_scripts = listeners.iter().all(|other| runs_only(other, &rule_scripts));
+    let own_error = if has_only_own_scripts { latest_error } else { None };
     if let Some(error) = own_error {
         problem = problem.fact("error", describe_error(error, &rule_scripts));
     }
