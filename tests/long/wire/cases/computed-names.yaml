@@ -1,4 +1,5 @@
-# The script's text has no start of a cluster's name. It catches the error, so that only its own header differs.
+# The script's text has no start of a cluster's name. Its call lacks the headers, which Envoy checks after the cluster.
+# So the call is never sent, and only the header with its error differs.
 script-with-computed-name:
   set:
     EnvoyExtensionPolicy:
@@ -7,8 +8,7 @@ script-with-computed-name:
         inline: |
           function envoy_on_request(handle)
             local cluster = string.gsub(handle:streamInfo():routeName(), "/match/.*", "")
-            local request = {[":method"] = "GET", [":path"] = "/", [":authority"] = "computed"}
-            local is_known = pcall(handle.httpCall, handle, cluster, request, "", 20000, true)
-            handle:headers():replace("x-computed-name", is_known and "known" or "other")
+            local _, why = pcall(handle.httpCall, handle, cluster, {}, "", 20000)
+            handle:headers():replace("x-computed-name", tostring(why))
           end
-  probe: [{expect: {backend: {headers: {x-computed-name: ~.}}}}]
+  probe: [{expect: {backend: {headers: {x-computed-name: ~^http call}}}}]

@@ -58,5 +58,5 @@ patch-processor:
                 '@type': type.googleapis.com/envoy.extensions.filters.http.ext_proc.v3.ExternalProcessor
                 grpc_service: *service
                 message_timeout: 20s
-                request_attributes: [xds.route_name, xds.cluster_name]
+                request_attributes: [xds.route_name]
   probe: [{expect: {backend: {headers: {x-processed: 'yes', x-credential: injected}}}}]

@@ -15,6 +15,7 @@ from gateway_testing.data import Json
 from wire.records import Record, Recording
 
 HASH = re.compile(r"~~[0-9a-f]{12}")
+HASHED_RULE = re.compile(rf"httproute/.*/rule/\d+{HASH.pattern}")
 PATIENCE = 60
 # A running agent adds this cluster for its request log, whatever the flags are.
 REQUEST_LOG = "gateway_agent_log"
@@ -117,9 +118,7 @@ class Proxy:
     async def check_rewrites(self, hashes: bool, slots: bool) -> None:
         """Two sides that got the same configuration would prove nothing."""
         found = {
-            "hashed names of Routes' clusters": any(
-                name.startswith("httproute/") and HASH.search(name) for name in await self._names("clusters")
-            ),
+            "hashed names of rules' clusters": any(map(HASHED_RULE.fullmatch, await self._names("clusters"))),
             "filter slots": any((await admin.slots_by_port(self.side.folder)).values()),
         }
         for (what, present), expected in zip(found.items(), (hashes, slots), strict=True):

@@ -27,6 +27,8 @@ SAMPLED_FEATURES = """
 endpoint-override credential-injection health-check-http mirror backend-tls-policy ext-auth-http ext-auth-grpc ext-proc
 jwt-remote lua-with-backend
 """.split()
+# A listener with these has two route configurations, one for TCP and one for QUIC.
+TWO_SOCKETS = ("client-http3", "client-proxy-protocol-optional")
 
 
 def _alone(names: Iterable[str]) -> list[Sample]:
@@ -37,7 +39,7 @@ def _own(file: str) -> list[Sample]:
     return [Sample((feature,)) for feature in features.of_file(CASES / f"{file}.yaml").values()]
 
 
-def pair(names: Iterable[str]) -> Sample:
+def _pair(names: Iterable[str]) -> Sample:
     """Features on one route."""
     return Sample(tuple(features.load()[name] for name in names))
 
@@ -46,7 +48,7 @@ def _pairs(count: int, seed: int) -> list[Sample]:
     """Each has a feature of CLUSTER_FEATURES."""
     candidates = [each for each in itertools.combinations(features.load(), 2) if set(each) & set(CLUSTER_FEATURES)]
     random.Random(seed).shuffle(candidates)
-    possible = (pair(names) for names in candidates if not Case(names, Layout.TOGETHER).conflicts())
+    possible = (_pair(names) for names in candidates if not Case(names, Layout.TOGETHER).conflicts())
     return list(itertools.islice(possible, count))
 
 
@@ -60,7 +62,12 @@ def _split(name: str, samples: list[Sample], telemetry: Telemetry = Telemetry.LO
 def sample() -> list[Scene]:
     """The scenes of CI."""
     chosen = _alone(SAMPLED_FEATURES) + _own("patches") + _own("scripts")
-    return [Samples("sample", chosen, Telemetry.SPANS), Renewals("renewals-at-once", Telemetry.SPANS, at_once=True)]
+    kept = _own("mentions") + _alone(["endpoint-override", "ext-auth-http"])
+    return [
+        Samples("sample", chosen, Telemetry.SPANS),
+        Samples("sample-with-kept-names", kept, Telemetry.LOG_SERVICE, hashes=False),
+        Renewals("renewals-at-once", Telemetry.SPANS, at_once=True),
+    ]
 
 
 def everything(pairs: int, seed: int) -> list[Scene]:
@@ -82,5 +89,6 @@ def everything(pairs: int, seed: int) -> list[Scene]:
         Samples("log-service", callers, Telemetry.LOG_SERVICE, hashes=False),
         Samples("raw-names", clusters, Telemetry.RAW_NAMES, hashes=False),
         Samples("lean", clusters, profile=Profile.LEAN),
+        Samples("two-sockets", [_pair(TWO_SOCKETS)]),
         *_split("pairs", _pairs(pairs, seed)),
     ]
