@@ -24,6 +24,8 @@ from wire.telemetry import Telemetry
 MOCKS_PORT, LAST_PORT = 20000, 20099
 GATEWAY, LAST = "edge", "the-last-request"
 CONCURRENT_CASES = 12
+# Envoy first asks for a load report at a random time within the sample's period of 10 s.
+LOAD_REPORT_SECONDS = 11
 # What the client sees, and what shows a load balancer's or a pool's choices.
 RESPONSE_KEYS = ("status", "headers", "names", "body", "trailers", "tls", "alpn", "maxStreams", "attempts")
 # The load balancer may pick either of a case's two endpoints. The probe's expectation says whether it may.
@@ -127,7 +129,9 @@ class Samples:
                     await envoy.check_rewrites(self.hashes, self.slots)
                 limit = asyncio.Semaphore(CONCURRENT_CASES)
                 places = self._places(variables)
-                await asyncio.gather(*(_probe(side, recording, servers, limit, *place) for place in places))
+                has_reports = any("outOfBand" in json.dumps(sample.site.sample) for sample in self.samples)
+                reports = asyncio.sleep(LOAD_REPORT_SECONDS if has_reports else 0)
+                await asyncio.gather(reports, *(_probe(side, recording, servers, limit, *place) for place in places))
                 await self._flush(side, recording)
                 await envoy.record_metrics()
             for key, requests in servers.received.items():

@@ -24,8 +24,6 @@ CLUSTER_METADATA(envoy-gateway) UPSTREAM_METADATA(envoy-gateway) UPSTREAM_METADA
 DYNAMIC_METADATA(envoy.filters.http.jwt_authn) DYNAMIC_METADATA(envoy.filters.http.rbac)
 """.split()
 RAW_NAME_OPERATORS = ["UPSTREAM_CLUSTER_RAW", "CEL(xds.cluster_name)"]
-# Envoy makes this call after a random delay, so a side may have ended before it.
-LOAD_REPORTS_PATH = "/xds.service.orca.v3.OpenRcaService/StreamCoreMetrics"
 
 
 class Telemetry(enum.Enum):
@@ -82,8 +80,6 @@ def settings(telemetry: Telemetry, folder: Path, logs: str = "helper", spans: st
 def record_call(recording: Recording, server: str, connection: Json, request: Message, body: bytes) -> None:
     """Records what an authorizer, a processor, a key server or a collector has received."""
     path = request.get(":path")
-    if path == LOAD_REPORTS_PATH:
-        return
     is_grpc = request.get("content-type").startswith("application/grpc")
     if is_grpc and path not in services.STREAMING:
         body = b"".join(protobuf.unframe(body)[0])
