@@ -226,6 +226,7 @@ impl<'n> WireRewriter<'n> {
             }
             FieldContent::ConnectionManager => self.nested(field, |this| this.connection_manager(content)),
             FieldContent::HttpFilter => self.nested(field, |this| this.message(content, shapes::HTTP_FILTER)),
+            FieldContent::EnvoyGrpc => self.nested(field, |this| this.message(content, shapes::ENVOY_GRPC)),
             FieldContent::Oidc => self.nested(field, |this| this.message(content, shapes::OIDC)),
             // No listener waits for one policy's key server. A request that comes before the keys downloads them itself.
             FieldContent::KeyFetch => self.nested(field, |this| {

@@ -3,8 +3,8 @@
 //! The tables need only list what translation writes. A name in any other field counts as read, and so it stays as it is.
 
 use FieldContent::{
-    AccessLog, Any, ChoosesCluster, Cluster, ConnectionManager, Endpoints, FilterKey, HttpFilter, Items, KeyFetch,
-    Label, Message, Metadata, Oidc, Proxy, ReadsCluster, RouteConfig, Secret, Tracing,
+    AccessLog, Any, ChoosesCluster, Cluster, ConnectionManager, Endpoints, EnvoyGrpc, FilterKey, HttpFilter, Items,
+    KeyFetch, Label, Message, Metadata, Oidc, Proxy, ReadsCluster, RouteConfig, Secret, Tracing,
 };
 
 use crate::message::decode::{contents, fields};
@@ -25,6 +25,8 @@ pub(super) enum FieldContent {
     Proxy(Shape),
     ConnectionManager,
     HttpFilter,
+    /// The client of a gRPC service.
+    EnvoyGrpc,
     /// An `OAuth2Config`.
     Oidc,
     /// A `JwksAsyncFetch`.
@@ -158,7 +160,9 @@ const FILTER_CONFIGS: KnownTypes = &[
 ];
 
 const CALLED_CLUSTER: FieldContent = Cluster(ClusterRole::Calls);
-const GRPC_SERVICE: FieldContent = Message(&[(1, "envoy_grpc", Message(&[(1, "cluster_name", CALLED_CLUSTER)]))]);
+const GRPC_SERVICE: FieldContent = Message(&[(1, "envoy_grpc", EnvoyGrpc)]);
+pub(super) const AUTHORITY: u32 = 2;
+pub(super) const ENVOY_GRPC: Shape = &[(1, "cluster_name", CALLED_CLUSTER), (AUTHORITY, "authority", Label)];
 const HTTP_URI: FieldContent = Message(&[(2, "cluster", CALLED_CLUSTER)]);
 const AUTHORIZER_URI: FieldContent = Message(&[(2, "cluster", Cluster(ClusterRole::TracedCalls))]);
 const SDS_SECRET: FieldContent = Message(&[(NAME, "name", Secret)]);
@@ -324,6 +328,7 @@ mod tests {
             Message(shape) | Items(shape) | Proxy(shape) => shape,
             ConnectionManager => CONNECTION_MANAGER,
             HttpFilter => HTTP_FILTER,
+            EnvoyGrpc => ENVOY_GRPC,
             Oidc => OIDC,
             Metadata => METADATA,
             Any(known) => return check_types(known),

@@ -194,6 +194,13 @@ impl<'n> Walk<'n> {
             }
             Some(FieldContent::ConnectionManager) => self.message(content, shapes::CONNECTION_MANAGER),
             Some(FieldContent::HttpFilter) => self.http_filter(content),
+            Some(FieldContent::EnvoyGrpc) => {
+                self.message(content, shapes::ENVOY_GRPC);
+                // Without an authority, Envoy sends the cluster's name to the service.
+                if content_at(content, &[shapes::AUTHORITY]).is_none() {
+                    self.unlisted(whole);
+                }
+            }
             Some(FieldContent::Oidc) => self.oidc(content),
             Some(FieldContent::Any(known)) => {
                 let value = content_at(content, &[VALUE]).unwrap_or_default();

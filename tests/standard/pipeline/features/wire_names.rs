@@ -368,6 +368,24 @@ fn reader_keeps_the_usual_names_of_only_the_clusters_that_it_can_read() {
 }
 
 #[test]
+fn cluster_of_a_patched_grpc_service_keeps_its_name_unless_the_service_has_an_authority() {
+    let mut fleet = Fleet::new();
+    for (authority, expected) in [("", &[RULE][..]), (", authority: cart", &[])] {
+        let message = "type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthz";
+        let config = format!("'@type': {message}, grpc_service: {{envoy_grpc: {{cluster_name: {RULE}{authority}}}}}");
+        let path = "/default_filter_chain/filters/0/typed_config/http_filters/0";
+        let operation = format!("op: add, path: {path}, value: {{name: mine, typed_config: {{{config}}}}}");
+        let target = format!("type: {}, name: infra/edge/http", Listener.type_url());
+        let spec = format!("type: JSONPatch, jsonPatches: [{{{target}, operation: {{{operation}}}}}]");
+        let patch = policy("EnvoyPatchPolicy", "Gateway", &spec)
+            .replace("targetRefs: [", "targetRef: ")
+            .replace("edge}]", "edge}");
+        let sent = fleet.sent(&[&web("cart", ""), &patch]);
+        assert_eq!(wire::clusters_with_usual_names(&sent), expected, "{authority}");
+    }
+}
+
+#[test]
 fn patch_addresses_a_cluster_by_its_usual_name_and_may_refer_to_it_anywhere() {
     let patch = |name: &str, operation: &str| {
         let spec = format!(
