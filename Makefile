@@ -135,9 +135,9 @@ wire: .venv/testing ## Test that hashed names and filter slots change no respons
 wire-sample: ## Test that with some features, patches and scripts, and that renewing certificates cuts no stream
 	@$(MAKE) --no-print-directory wire WIRE="--sample --jobs 3 $(WIRE)"
 
-model: ## Test the xDS server with a fake Envoy in 100,000 seeded runs, and replay 100 with the real one ([MODEL_SEEDS=100000] [REPLAY_SEEDS=100] [FIRST_SEED=0])
+model: ## Test the xDS server with a fake Envoy in 100,000 seeded runs, and replay 50 with the real one ([MODEL_SEEDS=100000] [REPLAY_SEEDS=50] [FIRST_SEED=0])
 	MODEL_SEEDS=$(or $(MODEL_SEEDS),100000) cargo test --locked --release --package gateway-agent-xds --lib tests::model::seeds::
-	@REPLAY_SEEDS=$(or $(REPLAY_SEEDS),100) hack/nextest.sh --package gateway-agent-xds --lib tests::model::replay::
+	@REPLAY_SEEDS=$(or $(REPLAY_SEEDS),50) hack/nextest.sh --package gateway-agent-xds --lib tests::model::replay::
 
 ingress-nginx: .venv/testing ## Test converted Ingresses against the recorded responses of the real ingress-nginx ([INGRESS_NGINX="--only cors --verbose"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)

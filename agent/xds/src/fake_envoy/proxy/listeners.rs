@@ -13,18 +13,23 @@ pub(crate) struct Listeners {
     pub(crate) warming: BTreeMap<Arc<str>, Arc<Received>>,
     /// Each with the time at which its last connection closes.
     draining: Vec<(Arc<Received>, Instant)>,
+    /// Whether a listener waits for its scoped routes. It doesn't if an earlier one has begun their subscription.
+    awaits_scoped_routes: bool,
 }
 
 impl Listeners {
-    /// Those that can have connections.
+    /// Those that can have connections. The preload listener binds no port.
     pub(crate) fn serving(&self) -> impl Iterator<Item = &Arc<Received>> {
-        self.active
-            .values()
-            .chain(self.draining.iter().map(|(listener, _)| listener))
+        self.warm().filter(|listener| !listener.has_scoped_routes)
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &Arc<Received>> {
-        self.serving().chain(self.warming.values())
+        self.warm().chain(self.warming.values())
+    }
+
+    fn warm(&self) -> impl Iterator<Item = &Arc<Received>> {
+        let draining = self.draining.iter().map(|(listener, _)| listener);
+        self.active.values().chain(draining)
     }
 
     pub(super) fn update(&mut self, listener: &Arc<Received>) {
@@ -32,6 +37,10 @@ impl Listeners {
         if self.active.get(&listener.name).is_some_and(is_same) {
             self.warming.remove(&listener.name);
         } else if !self.warming.get(&listener.name).is_some_and(is_same) {
+            if listener.has_scoped_routes {
+                let is_subscribed = self.all().any(|other| other.has_scoped_routes);
+                self.awaits_scoped_routes = !is_subscribed;
+            }
             self.warming.insert(Arc::clone(&listener.name), Arc::clone(listener));
         }
     }
@@ -50,7 +59,7 @@ impl Listeners {
     pub(super) fn warm_up(&self, subscriptions: &mut Subscriptions) -> Vec<Arc<str>> {
         let mut warm = Vec::new();
         for listener in self.warming.values() {
-            let mut is_warm = !listener.never_warms;
+            let mut is_warm = !(listener.has_scoped_routes && self.awaits_scoped_routes);
             for (kind, name) in &listener.needs {
                 is_warm &= subscriptions.watch(*kind, name);
             }

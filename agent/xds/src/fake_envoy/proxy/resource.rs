@@ -71,8 +71,8 @@ pub(crate) struct Received {
     /// What a cluster or listener subscribes to, and waits for.
     pub(crate) needs: Vec<(Kind, Arc<str>)>,
     pub(super) has_health_check: bool,
-    /// Whether it waits for scoped routes, which never come.
-    pub(super) never_warms: bool,
+    /// Only the preload listener has them. They never come.
+    pub(crate) has_scoped_routes: bool,
     pub(super) is_undecodable: bool,
     pub(super) is_unloadable: bool,
 }
@@ -153,7 +153,7 @@ impl Received {
     fn read_manager(&mut self, manager: hcm::HttpConnectionManager) {
         match manager.route_specifier {
             Some(RouteSpecifier::Rds(rds)) => self.needs.push((Kind::Route, rds.route_config_name.into())),
-            Some(RouteSpecifier::ScopedRoutes(_)) => self.never_warms = true,
+            Some(RouteSpecifier::ScopedRoutes(_)) => self.has_scoped_routes = true,
             Some(RouteSpecifier::RouteConfig(_)) | None => {}
         }
         for filter in manager.http_filters {

@@ -222,6 +222,7 @@ impl Proxy {
         let warm = self.listeners.warm_up(&mut self.subscriptions);
         if self.phase == Phase::WarmingListeners && warm.len() == self.listeners.warming.len() {
             self.phase = Phase::Serving;
+            self.has_lost_user = true;
         }
         if self.is_serving() {
             self.listeners.activate(&warm, now + self.timing.drain);
@@ -229,8 +230,8 @@ impl Proxy {
         self.has_lost_user |= self.listeners.end_drains(now);
 
         if std::mem::take(&mut self.has_lost_user) {
-            self.subscriptions
-                .keep_needs_of(self.clusters.all().chain(self.listeners.all()));
+            let users = self.clusters.all().chain(self.listeners.all());
+            self.subscriptions.keep_needs_of(users, self.phase == Phase::Serving);
         }
     }
 

@@ -125,16 +125,17 @@ impl Subscriptions {
         false
     }
 
-    /// Unsubscribes from what none of the `users` needs, and forgets it.
-    pub(super) fn keep_needs_of<'r>(&mut self, users: impl Iterator<Item = &'r Arc<Received>>) {
+    /// Unsubscribes from what none of the `users` needs, and forgets it. A filled slot stays until the workers run.
+    pub(super) fn keep_needs_of<'r>(&mut self, users: impl Iterator<Item = &'r Arc<Received>>, has_workers: bool) {
         let needs: BTreeSet<&(Kind, Arc<str>)> = users.flat_map(|user| &user.needs).collect();
         for subscription in self
             .0
             .iter_mut()
             .filter(|subscription| !subscription.kind.is_wildcard())
         {
-            subscription.watches.retain(|name, _| {
-                let is_needed = needs.contains(&(subscription.kind, Arc::clone(name)));
+            subscription.watches.retain(|name, watch| {
+                let awaits_workers = !has_workers && subscription.kind == Kind::Slot && watch.accepted.is_some();
+                let is_needed = awaits_workers || needs.contains(&(subscription.kind, Arc::clone(name)));
                 if !is_needed {
                     subscription.added.remove(name);
                     subscription.removed.insert(Arc::clone(name));

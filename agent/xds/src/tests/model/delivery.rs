@@ -66,13 +66,17 @@ pub(super) fn check_agreement(stream: &XdsStream, proxy: &Proxy, table: &XdsReso
                 );
             }
         }
-        let mut listeners = proxy.listeners.active.keys();
+        let mut listeners = proxy
+            .listeners
+            .active
+            .values()
+            .filter(|listener| !listener.has_scoped_routes);
         if kind == ResourceType::Listener
-            && let Some(name) = listeners.find(|name| table.of(kind).get(name).is_none())
+            && let Some(removed) = listeners.find(|listener| table.of(kind).get(&listener.name).is_none())
         {
             return fault(
                 "a proxy counts as current, and has a removed listener",
-                name.to_string(),
+                removed.name.to_string(),
             );
         }
     }

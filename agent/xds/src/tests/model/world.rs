@@ -32,7 +32,7 @@ pub(super) enum Event {
     Published(Version),
     NewStream,
     /// The server has read it.
-    Request(DeltaDiscoveryRequest),
+    Request(Box<DeltaDiscoveryRequest>),
     /// The proxy has read it.
     Response(DeltaDiscoveryResponse),
 }
@@ -105,7 +105,7 @@ impl<'s> World<'s> {
                 break;
             };
             server::on_request(&mut self.stream, &request, self.now);
-            self.record(Event::Request(request))?;
+            self.record(Event::Request(Box::new(request)))?;
         }
         self.poll_server()
     }
