@@ -4,8 +4,8 @@
 //! listener that waits for that type starts to serve without them. So the agent first sends the *preload listener*, which
 //! requests the same routes, filter slots and secrets. The real listener follows when they are accepted, and shares them.
 //!
-//! The preload listener binds no port. It also waits for scoped routes, which the agent never sends. So it never leaves
-//! the warming state, and Envoy removes it without a drain. A starting Envoy opens no port while it has such a listener,
+//! The preload listener binds no port. It also waits for scoped routes, which the agent never sends. So it stays in
+//! the warming state, unless it replaces another one. A starting Envoy opens no port while it has such a listener,
 //! so there the real listeners go out at once, beside an empty preload listener.
 //!
 //! Its responses are not part of a snapshot: they have their own nonces, and the ledger doesn't show them.
