@@ -42,7 +42,9 @@ def _injections(version: Version) -> dict[Injection, Json]:
             references += [each for each in backends if _names_filter(each, name)]
             if _names_filter(rule, name):
                 references += backends
-                references += [each["requestMirror"]["backendRef"] for each in rule["filters"] if "requestMirror" in each]
+                references += [
+                    each["requestMirror"]["backendRef"] for each in rule["filters"] if "requestMirror" in each
+                ]
         identities = frozenset(_identity(version, each) for each in references)
         found[Injection(name, settings.get("header"), identities)] = settings
     return found
