@@ -280,8 +280,8 @@ struct RouteFilter {
 
 fn authorizer(version: Version) -> RouteFilter {
     let label = format!("own:authorizer-{};", version.authorizer);
-    let service =
-        json!({"envoyGrpc": {"clusterName": AUTHORIZER}, "initialMetadata": [{"key": "label", "value": label}]});
+    let client = json!({"clusterName": AUTHORIZER, "authority": "judge"});
+    let service = json!({"envoyGrpc": client, "initialMetadata": [{"key": "label", "value": label}]});
     RouteFilter {
         name: "envoy.filters.http.ext_authz/securitypolicy/shop/app".to_owned(),
         label,
