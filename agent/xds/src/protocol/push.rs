@@ -204,7 +204,9 @@ impl XdsStream {
         }
         state.isolate_suspects(&mut changes, variant);
 
-        let must_respond = state.owes_response && !state.has_held_update();
+        // A rejected response has removed none of the unknown resources. The next follows when its cause is gone.
+        let repeats_removals = state.has_unknown_resources && !state.has_unaccepted_changes();
+        let must_respond = (state.owes_response || repeats_removals) && !state.has_held_update();
         if changes.updates.is_empty() && changes.removals.is_empty() && !must_respond {
             return None;
         }

@@ -359,6 +359,7 @@ impl XdsStream {
 
         match error {
             None => {
+                state.has_unknown_resources = false;
                 self.proxy.retry_after_ack(kind, &flight.items);
                 ProxyReply::Accepted {
                     kind,

@@ -25,6 +25,17 @@ fn clusters_and_listeners_are_sent_in_full() {
     assert_eq!(client.subscribe(Listener, &[]), ["listener"]);
 }
 
+#[test]
+fn listener_from_before_a_reconnect_is_removed_although_its_replacement_was_rejected() {
+    let mut client = client();
+    client.publish(&["listener a 1"]);
+    client.subscribe(Listener, &[]);
+    client.ack(Listener);
+    assert_eq!(client.reconnect_to(&["listener a 2"]), ["listener +a"]);
+    assert_eq!(client.nack(Listener, "no"), NONE);
+    assert_eq!(client.publish(&[]), ["listener"]);
+}
+
 /// Other types carry what changed of what is asked for.
 #[test]
 fn endpoints_are_sent_only_when_subscribed_and_changed() {

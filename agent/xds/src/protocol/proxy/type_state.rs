@@ -141,6 +141,8 @@ pub(crate) struct TypeState {
     pub(crate) revived: BTreeSet<Arc<str>>,
     /// The version a SotW wildcard client reconnected with, until it has been compared with a snapshot.
     pub(crate) resumes: Option<String>,
+    /// Whether that version was another one, and the client has accepted nothing since. It may have any resources.
+    pub(crate) has_unknown_resources: bool,
     pub(crate) last_nonce: String,
     /// Whether the proxy has rejected a response, and may have stored it all the same.
     pub(crate) has_stored_rejected: bool,
@@ -231,13 +233,14 @@ impl TypeState {
     /// Marks as dirty everything in which the client differs from `table`; used on its first request and on the first
     /// snapshot.
     pub(crate) fn compare_all(&mut self, table: &ResourcesOfType) {
-        if let Some(resumed_version) = self.resumes.take()
-            && resumed_version == table.version_info()
-        {
-            self.known = table.clone().into();
-            self.owes_response = false;
-            self.dirty.clear();
-            return;
+        if let Some(resumed_version) = self.resumes.take() {
+            if resumed_version == table.version_info() {
+                self.known = table.clone().into();
+                self.owes_response = false;
+                self.dirty.clear();
+                return;
+            }
+            self.has_unknown_resources = true;
         }
 
         self.known.recognise(table);
