@@ -1,19 +1,13 @@
 //! The form of a name on the wire: the usual name, `~~`, and a hash of what the resource means.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-
-use gateway_api::kubernetes::metadata::ObjectKey;
 
 /// What comes between the usual name and the hash. Names of objects can't contain it.
 pub const HASH_MARK: &str = "~~";
 
 /// The length of the hash, in hexadecimal digits.
 const DIGITS: usize = 12;
-
-/// By HTTPRouteFilter: what the name of its injected credential has a hash of.
-pub(crate) type CredentialRecipients = BTreeMap<ObjectKey, BTreeSet<String>>;
 
 /// A hash, which is displayed as the end of a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

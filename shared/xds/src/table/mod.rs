@@ -17,12 +17,13 @@ pub(super) mod slot_plan;
 pub(super) mod slots;
 pub(super) mod virtual_hosts;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hashed_name::{CredentialRecipients, HASH_MARK, without_content_hash};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use hashed_name::{HASH_MARK, without_content_hash};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use metadata_scope::MetadataScope;
@@ -262,6 +263,9 @@ pub struct XdsResources {
     pub(crate) metadata_scope: MetadataScope,
     pub(crate) slots: Option<Arc<FleetSlots>>,
 }
+
+/// By HTTPRouteFilter: what the name of its injected credential has a hash of.
+pub(crate) type CredentialRecipients = BTreeMap<ObjectKey, BTreeSet<String>>;
 
 /// The filter slots of a fleet.
 #[derive(Debug, PartialEq)]

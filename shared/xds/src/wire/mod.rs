@@ -35,10 +35,10 @@ use uses::{ALL_DESTINATIONS, ResourceUse, ResourceUses};
 
 use crate::filter_hash::{with_plain_names, without_hashes};
 use crate::filter_slots::listeners::SlotCache;
-use crate::table::hashed_name::{CredentialRecipients, NameHash};
+use crate::table::hashed_name::NameHash;
 use crate::table::metadata_scope::MetadataScope;
 use crate::table::slot_plan::SlotInputs;
-use crate::table::{Resource, ResourceType, ResourcesOfType, XdsResourceChange, XdsResources};
+use crate::table::{CredentialRecipients, Resource, ResourceType, ResourcesOfType, XdsResourceChange, XdsResources};
 
 /// What the proxies of one fleet get.
 #[derive(Clone, Debug, Default)]

@@ -29,8 +29,8 @@ use crate::cluster::LOAD_ASSIGNMENT;
 use crate::cluster::endpoints::ENDPOINTS;
 use crate::message::decode::contents;
 use crate::message::metadata::{NAMESPACE, other_namespaces};
-use crate::table::Resource;
-use crate::table::hashed_name::{CredentialRecipients, NameHash};
+use crate::table::hashed_name::NameHash;
+use crate::table::{CredentialRecipients, Resource};
 
 /// The field number of the entries of `Metadata` and of `Struct`.
 const ENTRIES: u32 = 1;
