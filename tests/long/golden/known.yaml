@@ -173,6 +173,10 @@
   cases: ^xds/(local-ratelimit-duplicate-cidr|backendtrafficpolicy-.*-(0284|0360|0544))$
   differences:
     - '^routes \S+\.local_ratelimit\.maxDynamicDescriptors: not wanted, got 10000$'
+- why: 'compat: an active health check of a backend that has had no request'
+  cases: ^xds/
+  differences:
+    - '^clusters \S+\.healthChecks\[0\]\.noTrafficInterval: not wanted, got \["duration", [\d.]+\]$'
 - why: 'compat: health checks without a `hostname`'
   needed_in: corpus
   cases: ^xds/backendtrafficpolicy-.*-(0058|0184|0270)$

@@ -174,7 +174,6 @@ async fn health_checks_use_the_configured_protocol_and_authority() {
 
     let once = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let failing = EchoBackend::start("failing").await;
-    // After a probe that times out, a cluster without traffic waits a minute for the next one.
     let http = |name: &str, protocol: &str| {
         let check =
             format!("healthCheck: {{active: {{type: HTTP, timeout: 20s, http: {{path: /{name}, {protocol}}}}}}}");

@@ -36,8 +36,7 @@ pub struct ActiveHealthCheck {
     /// How long an endpoint may take to answer a probe. 1s when absent.
     #[cfg_attr(feature = "crds", schemars(extend("default" = "1s")))]
     pub timeout: Option<Duration>,
-    /// Time between two probes of an endpoint. 3s when absent. Backends that have never received a request are probed
-    /// only once a minute.
+    /// Time between two probes of an endpoint. 3s when absent.
     #[cfg_attr(feature = "crds", schemars(extend("default" = "3s")))]
     pub interval: Option<Duration>,
     /// Delays the first probe of each endpoint by a random time up to this. When absent, all start at once.

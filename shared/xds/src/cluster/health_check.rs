@@ -60,10 +60,13 @@ pub(super) fn health_check(
             .map(|grpc| HealthChecker::GrpcHealthCheck(grpc_check(grpc, cluster)))
     };
 
+    let interval = interval.unwrap_or(INTERVAL);
     let mut check = core::HealthCheck {
         // Envoy requires the timeout, the interval and both thresholds.
         timeout: Some(duration(timeout.unwrap_or(TIMEOUT))),
-        interval: Some(duration(interval.unwrap_or(INTERVAL))),
+        interval: Some(duration(interval)),
+        // By default, a probe before the cluster's first request delays the next by a minute, even if traffic begins.
+        no_traffic_interval: Some(duration(interval)),
         unhealthy_threshold: Some(uint32(unhealthy_threshold.unwrap_or(UNHEALTHY))),
         healthy_threshold: Some(uint32(healthy_threshold.unwrap_or(HEALTHY))),
         initial_jitter: initial_jitter.map(duration),

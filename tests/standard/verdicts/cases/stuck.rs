@@ -97,8 +97,7 @@ pub(super) fn standby_serves() -> Result<()> {
     fixture.expect_state("Backend/standby", Serving)?;
 
     fixture.restart(Behavior::always(Success));
-    // Envoy checks a cluster without traffic only once a minute, and a changed one at once.
-    fixture.edit("200ms", "300ms")?;
+    // The preferred backend has had no request, and is still probed at its interval.
     fixture.expect_recovery(&fixture.client(Http1))
 }
 

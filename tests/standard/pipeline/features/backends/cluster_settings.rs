@@ -137,6 +137,16 @@ fn the_protocol_of_a_health_check_depends_on_behavior_unless_it_is_set() {
 }
 
 #[test]
+fn a_health_check_keeps_its_interval_before_the_first_request() {
+    for (setting, interval) in [("", "3s"), ("interval: 1s", "1s"), ("interval: 2m", "120s")] {
+        let check = format!("healthCheck: {{active: {{type: HTTP, http: {{path: /}}, {setting}}}}}");
+        let made = TranslatedRoute::new("behavior: v1.9", &[&policy("p", ROUTE, &check)]);
+        let expected = format!("healthChecks: [{{interval: {interval}, noTrafficInterval: {interval}}}]");
+        made.expect(OWN, &expected);
+    }
+}
+
+#[test]
 fn a_health_check_does_not_negotiate_on_envoy_1_39() {
     let old = "behavior: v1.10, envoyProxy: {provider: {type: Kubernetes, kubernetes: {envoyDeployment: \
                {container: {image: 'envoyproxy/envoy:distroless-v1.39.6'}}}}}";
