@@ -4,6 +4,8 @@ pub use gateway_pipeline::*;
 
 #[expect(hidden_glob_reexports, reason = "not released")]
 mod drains {}
+#[expect(hidden_glob_reexports, reason = "not released")]
+mod endpoints {}
 
 #[doc(hidden)]
 pub use crate::pipeline as aliases;

@@ -183,7 +183,7 @@ catalogue! {
     CLASS_NOT_ACCEPTED = 1106, Error, "The GatewayClass isn't accepted",
         Envoy, Lasting, Mistake, of Object, rests on [Parents, Secret], means [],
         "The `parametersRef` of the GatewayClass refers to a missing or invalid object. Its Gateways keep their \
-         current configuration and get no updates.",
+         current configuration and get only new endpoints.",
         "Correct the object that `spec.parametersRef` refers to. The status of the GatewayClass shows the error.";
     GATEWAY_NOT_USABLE = 1107, Error, "The Gateway can't be used",
         Envoy, Lasting, Mistake, of Object, rests on [Parents, Secret], means [],

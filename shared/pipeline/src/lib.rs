@@ -4,6 +4,8 @@ mod aliases;
 mod credentials;
 #[doc(hidden)]
 pub mod drains;
+#[doc(hidden)]
+pub mod endpoints;
 mod metadata_readers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -7,6 +7,8 @@ pub use gateway_xds::*;
 // These private items hide those of the same name, which only the agent's xDS server needs.
 #[expect(hidden_glob_reexports, reason = "not released")]
 mod filter_slots {}
+#[expect(hidden_glob_reexports, reason = "not released")]
+mod served_endpoints {}
 #[expect(hidden_glob_reexports, dead_code, reason = "not released")]
 enum MetadataScope {}
 

@@ -16,6 +16,8 @@ mod patches;
 mod problem;
 pub mod rate_limit_service;
 mod route;
+#[doc(hidden)]
+pub mod served_endpoints;
 pub mod table;
 mod telemetry;
 mod tls;

@@ -265,6 +265,33 @@ async fn failing_virtual_host_hook_keeps_the_last_good_snapshot() {
     );
 }
 
+#[tokio::test]
+async fn new_endpoint_gets_requests_while_a_route_waits_for_a_hanging_server() {
+    let server = ExtensionServer::start(LOCAL.into(), ServerMode::Modifies).await;
+    let route = plain_route("checkout").replace("name: cart", "name: pods");
+    let fixture = start_with_config(&configuration(server.port(), "VirtualHost", false), &[route]).await;
+    let move_pod = |port| {
+        let pods = service("shop", "pods", &[("127.0.0.1", port)]);
+        fixture.agent.write("pods.yaml", &[&pods]);
+    };
+    let request = get("checkout.example.com/");
+    move_pod(fixture.cart.port);
+    assert!(fixture.wait_for_success(&request).await.body.contains("cart"));
+
+    server.set_mode(ServerMode::Hangs);
+    drop(server.take_calls());
+    fixture.agent.write("more.yaml", &[&plain_route("late")]);
+    wait::until("a call", async || server.take_calls().pop().ok_or("none")).await;
+
+    move_pod(fixture.stock.port);
+    let response = fixture
+        .wait_for_response(&request, |response| response.body.contains("stock"))
+        .await;
+    assert_eq!(response.seen_header("x-host").as_deref(), Some("checkout.example.com"));
+    assert_eq!(get("late.example.com/").send(fixture.port).await.unwrap().status, 404);
+    assert_eq!(fixture.nacks(), Vec::<String>::new());
+}
+
 /// The Gateway with an HTTPS listener for `NAME.example.com` for each name and certificateRef, all on one port.
 fn https_gateway(listeners: &[(&str, &str)]) -> String {
     let listener = |(name, reference): &(&str, &str)| {

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant, SystemTime};
 use gateway_agent_provider::LoadedObjects;
 use gateway_agent_support::metrics::Metrics;
 use gateway_agent_support::program::clock::Clock;
+use gateway_agent_support::program::tasks::spawn;
 use gateway_agent_support::program::waiting::{changed, send_if_changed};
 use gateway_agent_support::telemetry::trace::{Span, Trace};
 use gateway_agent_xds::cache::{FleetMetadata, PublishResult, Snapshot, SnapshotCache};
@@ -29,6 +30,7 @@ use tracing::{debug, error, info, warn};
 use crate::host_ports::PortOwners;
 use crate::rate_limit::publisher::RateLimitPublisher;
 use crate::translation::change_wait::ChangeWait;
+use crate::translation::endpoints::{SharedFollower, beside_other_tasks};
 use crate::translation::first_wait::{FirstWait, RECHECK_INTERVAL, RestoringKinds};
 use crate::translation::observer::{TranslatedObjects, TranslationObserver};
 use crate::translation::quarantine::{Quarantine, QuarantinedObject};
@@ -36,12 +38,15 @@ use crate::translation::quarantine_store::QuarantineChannels;
 use crate::translation::retention::RetainedProxies;
 
 mod change_wait;
+mod endpoints;
 pub mod first_wait;
 pub mod metrics;
 pub mod observer;
 pub mod quarantine;
 pub mod quarantine_store;
 pub(crate) mod retention;
+#[cfg(test)]
+mod slow_translation_tests;
 
 /// The longest time between translations, in case the system clock is changed.
 const MAX_INTERVAL: Duration = Duration::from_mins(10);
@@ -166,12 +171,20 @@ pub async fn run(
     outputs: TranslationOutputs,
     stop: CancellationToken,
 ) {
+    let follower = SharedFollower::new(objects.clone(), Arc::clone(&config));
+    spawn(endpoints::run(
+        follower.clone(),
+        outputs.snapshots.clone(),
+        outputs.xds_metrics.clone(),
+        stop.clone(),
+    ));
     let mut translator = Translator {
         external,
         quarantine_inputs,
         config,
         runtime_flags,
         outputs,
+        follower,
         retained: RetainedProxies::default(),
         quarantine: Quarantine::default(),
         first_wait: FirstWait::default(),
@@ -182,7 +195,8 @@ pub async fn run(
     let mut trigger = "objects";
     let mut seen = SystemTime::now();
     loop {
-        let loaded = objects.borrow_and_update().clone();
+        objects.mark_unchanged();
+        let loaded = translator.follower.lock().begin_translation();
         let schedule = match loaded {
             Some(loaded) => translator.translate(loaded, trigger, seen).await,
             None => Schedule::unpublished(MAX_INTERVAL),
@@ -244,6 +258,7 @@ struct Translator {
     config: Arc<Config>,
     runtime_flags: Arc<RuntimeFlags>,
     outputs: TranslationOutputs,
+    follower: SharedFollower,
     retained: RetainedProxies,
     quarantine: Quarantine,
     first_wait: FirstWait,
@@ -282,12 +297,13 @@ impl Translator {
         let mut valid_for = valid_for(&outcome.translation, now);
         if let Some(wait) = self.wait_for_external_data(&missing) {
             debug!("the translation is waiting for OIDC discovery or Wasm downloads");
-            if let Some(others) = self.changes_of_other_namespaces(&loaded, &outcome)
+            if let Some((others, waiting)) = self.changes_of_other_namespaces(&loaded, &outcome)
                 && let Some(of_others) = self.translate_objects(&others, now, &answers, &trace).await
                 && self
                     .wait_for_external_data(&answers.missing_urls(&of_others.translation.wanted))
                     .is_none()
             {
+                self.follower.lock().keep_namespaces(&waiting, &others.resources);
                 (loaded, outcome, valid_for) = (Arc::new(others), of_others, valid_for.min(wait));
             } else {
                 return Schedule::unpublished(wait);
@@ -296,15 +312,13 @@ impl Translator {
             self.change_wait.end(&missing);
         }
 
-        let replaced = publish(
-            outcome,
-            loaded,
-            self.quarantine.verdicts(),
+        let round = Round {
+            verdicts: self.quarantine.verdicts(),
             seen,
             started,
             trace,
-            &self.outputs,
-        );
+        };
+        let replaced = beside_other_tasks(|| publish(outcome, loaded, round, &self.follower, &self.outputs));
         Schedule {
             valid_for,
             cooldown: cooldown_after(started.elapsed()),
@@ -333,16 +347,21 @@ impl Translator {
         Some(outcome)
     }
 
-    /// What can be published of `loaded` while its `outcome` waits for external data, if anything.
-    fn changes_of_other_namespaces(&self, loaded: &LoadedObjects, outcome: &PipelineOutput) -> Option<LoadedObjects> {
+    /// What can be published of `loaded` while its `outcome` waits for external data, if anything, and the namespaces that wait.
+    fn changes_of_other_namespaces(
+        &self,
+        loaded: &LoadedObjects,
+        outcome: &PipelineOutput,
+    ) -> Option<(LoadedObjects, BTreeSet<Arc<str>>)> {
         let published = self.outputs.latest.borrow().clone()?;
         let cache = self.outputs.cache.0.lock().unwrap_or_else(PoisonError::into_inner);
         let waiting = self.change_wait.waiting_namespaces(outcome, &cache)?;
         let resources = change_wait::other_changes(&published.loaded.resources, &loaded.resources, &waiting)?;
-        Some(LoadedObjects {
+        let others = LoadedObjects {
             resources: Arc::new(resources),
             ..loaded.clone()
-        })
+        };
+        Some((others, waiting))
     }
 
     /// The loaded objects with the time, the external data and the retained EnvoyProxies.
@@ -413,7 +432,7 @@ async fn pace(ended: Instant, cooldown: Duration, replaced: &[Arc<str>], snapsho
     let has_replaced_all = !replaced.is_empty() && replaced.len() == snapshots.keys().len();
     if has_replaced_all && clock.now() < ended + APPLY_TIMEOUT {
         let applied = futures::future::select_all(replaced.iter().map(|key| Box::pin(snapshots.applied(key))));
-        // The next change may be one of endpoints, which must not wait for routes.
+        // The next change may give a backend its first endpoint, which takes a translation.
         clock.timeout_at(ended + APPLY_TIMEOUT, applied).await;
     }
 }
@@ -440,17 +459,31 @@ fn valid_for(translation: &Translation, now: Option<Timestamp>) -> Duration {
     Duration::from_secs(seconds.unsigned_abs()).min(MAX_INTERVAL)
 }
 
-/// Publishes an outcome whose objects arrived at `seen`. A fleet without a usable new snapshot keeps its current one.
+/// One round of the translation loop.
+struct Round {
+    /// How many verdicts on NACKs the quarantine had followed.
+    verdicts: u64,
+    /// When its input arrived.
+    seen: SystemTime,
+    started: Instant,
+    trace: Trace,
+}
+
+/// Publishes the outcome of a round. A fleet without a usable new snapshot keeps its current one.
 /// Returns the IR keys that got a new snapshot.
 fn publish(
     mut outcome: PipelineOutput,
     loaded: Arc<LoadedObjects>,
-    verdicts: u64,
-    seen: SystemTime,
-    started: Instant,
-    trace: Trace,
+    round: Round,
+    follower: &SharedFollower,
     outputs: &TranslationOutputs,
 ) -> Vec<Arc<str>> {
+    let Round {
+        verdicts,
+        seen,
+        started,
+        trace,
+    } = round;
     let now = SystemTime::now();
     let before = outputs.latest.borrow().clone();
     if let Some(before) = &before {
@@ -474,7 +507,7 @@ fn publish(
             Instant::now(),
         );
     }
-    let replaced = publish_snapshots(&outcome, now, &trace, outputs);
+    let replaced = publish_snapshots(&outcome, now, &trace, follower, outputs);
     log_filter_slots(before.as_ref().map(|before| &*before.outcome), &outcome);
     remove_unused_snapshots(&outcome, before.as_deref(), now, outputs);
     if let Some(before) = &before {
@@ -521,30 +554,34 @@ fn keeps_snapshot(outcome: &PipelineOutput, key: &str) -> bool {
     outcome.translation.keeps_current_config(key) || outcome.snapshots.get(key).is_some_and(is_unusable)
 }
 
-/// Puts each usable snapshot of `outcome` into the cache. Returns the IR keys that got a new snapshot.
+/// Puts each usable snapshot of `outcome` into the cache, with the endpoints that have changed meanwhile. Returns the IR
+/// keys that got a new snapshot.
 fn publish_snapshots(
     outcome: &PipelineOutput,
     now: SystemTime,
     trace: &Trace,
+    follower: &SharedFollower,
     outputs: &TranslationOutputs,
 ) -> Vec<Arc<str>> {
     let service_backends = Arc::new(outcome.service_backends());
+    let mut follower = follower.lock();
+    follower.end_translation(outcome, |key| keeps_snapshot(outcome, key));
     let mut replaced = Vec::new();
     for (key, snapshot) in &outcome.snapshots {
         if let Some(reason) = &snapshot.held_back {
             // If this agent has no earlier snapshot, proxies keep what another agent gave them.
             report_held_back(key, reason, trace, outputs);
         }
-        if keeps_snapshot(outcome, key) {
+        let Some(tables) = follower.latest_tables(key) else {
             continue;
-        }
+        };
 
         let previous = outputs.snapshots.get(key);
         let started = Instant::now();
-        let mut served = Snapshot::new(Arc::clone(key), Arc::clone(&snapshot.wire), now);
+        let mut served = Snapshot::new(Arc::clone(key), Arc::clone(tables.wire()), now);
         served.envoy = Some(outcome.envoy_version(key));
         served.metadata = FleetMetadata {
-            translated: Arc::clone(&snapshot.table),
+            translated: Arc::clone(tables.table()),
             scope: snapshot.wire.metadata_scope(),
             drain_time: drain_time(&outcome.translation, key),
             service_backends: Arc::clone(&service_backends),
@@ -557,11 +594,11 @@ fn publish_snapshots(
         }
 
         let previous_table = previous.as_ref().map(|previous| &*previous.table);
-        outputs.journal.published(key, previous_table, &snapshot.wire, now);
-        info!(ir_key = %key, version = snapshot.wire.version(), "published a snapshot");
+        outputs.journal.published(key, previous_table, tables.wire(), now);
+        info!(ir_key = %key, version = tables.wire().version(), "published a snapshot");
         log_metadata_readers(key, previous.as_deref(), snapshot);
         outputs.xds_metrics.snapshot_created(true);
-        trace_publication(trace, key, &snapshot.wire, started);
+        trace_publication(trace, key, tables.wire(), started);
         replaced.push(Arc::clone(key));
     }
     replaced
@@ -708,7 +745,7 @@ mod tests {
         fn completed(&self, _: TranslatedObjects<'_>, _: TranslatedObjects<'_>, _: &pipeline::Cache) {}
     }
 
-    fn test_outputs() -> TranslationOutputs {
+    pub(super) fn test_outputs() -> TranslationOutputs {
         let metrics = Metrics::default();
         let xds_metrics = metrics.with_registry(XdsMetrics::new);
         let snapshots = SnapshotCache::new();
@@ -726,21 +763,24 @@ mod tests {
         }
     }
 
+    fn publish_to(outputs: &TranslationOutputs, outcome: PipelineOutput) {
+        let round = Round {
+            verdicts: 0,
+            seen: SystemTime::now(),
+            started: Instant::now(),
+            trace: Trace::default(),
+        };
+        let follower = SharedFollower::new(watch::channel(None).1, Arc::default());
+        publish(outcome, Arc::default(), round, &follower, outputs);
+    }
+
     #[test]
     fn fleets_keep_their_snapshots_while_the_parameters_of_their_class_are_missing() {
         for (spec, key) in [(json!({"mergeGateways": true}), "eg"), (json!({}), "n/g")] {
             let outputs = test_outputs();
             let mut cache = pipeline::Cache::default();
             let published = |outcome| {
-                publish(
-                    outcome,
-                    Arc::default(),
-                    0,
-                    SystemTime::now(),
-                    Instant::now(),
-                    Trace::default(),
-                    &outputs,
-                );
+                publish_to(&outputs, outcome);
                 let keys = outputs.snapshots.keys();
                 assert_eq!(keys.iter().map(|key| &**key).collect::<Vec<_>>(), [key]);
                 outputs.snapshots.get(key).unwrap()
@@ -755,17 +795,7 @@ mod tests {
     #[test]
     fn invalid_fleet_without_earlier_snapshot_gets_no_empty_one() {
         let outputs = test_outputs();
-        let publish = |outcome| {
-            publish(
-                outcome,
-                Arc::default(),
-                0,
-                SystemTime::now(),
-                Instant::now(),
-                Trace::default(),
-                &outputs,
-            )
-        };
+        let publish = |outcome| publish_to(&outputs, outcome);
         publish(outcome(None, &mut pipeline::Cache::default()));
         assert!(outputs.snapshots.keys().is_empty());
 

@@ -75,7 +75,7 @@ fn transport_socket_marker(name: &str) -> core::Metadata {
 }
 
 /// One locality for the backend; its weight is the locality's.
-fn backend_locality(
+pub(crate) fn backend_locality(
     setting: &DestinationSetting,
     build_endpoint: impl Fn(&DestinationEndpoint) -> Result<LbEndpoint, BuildError>,
 ) -> Result<LocalityLbEndpoints, BuildError> {
@@ -92,7 +92,7 @@ fn backend_locality(
 }
 
 /// One locality per zone, sorted by name, for zone-aware routing.
-fn zone_localities(
+pub(crate) fn zone_localities(
     setting: &DestinationSetting,
     weights: &[WeightedZoneConfig],
     build_endpoint: impl Fn(&DestinationEndpoint) -> Result<LbEndpoint, BuildError>,
@@ -142,7 +142,7 @@ fn locality_weight(weight: u32) -> Result<u32, BuildError> {
     Ok(weight)
 }
 
-fn lb_endpoint(
+pub(crate) fn lb_endpoint(
     source: &DestinationEndpoint,
     marker: Option<core::Metadata>,
     health_check: Option<&HealthCheck>,

@@ -5,7 +5,7 @@
 
 use gateway_ir::metadata::{PolicyMetadata, ResourceMetadata};
 
-use super::decode::fields;
+use super::decode::{contents, fields};
 use super::encode::{insert_field, put_field, put_message, sort_entries};
 
 /// The metadata namespace. Users' access logs and extensions depend on it and on its keys.
@@ -62,6 +62,21 @@ pub(crate) fn other_namespaces(metadata: &[u8]) -> Vec<u8> {
         }
     }
     others
+}
+
+/// The entries `keys` of the object that an encoded `Metadata` message names, if it names one. A missing entry is empty.
+pub(crate) fn object_in<'m, const N: usize>(metadata: &'m [u8], keys: [&str; N]) -> Option<[&'m str; N]> {
+    let resources = entry_value(entry_value(metadata, NAMESPACE)?, "resources")?;
+    let first = contents(contents(resources, LIST).next()?, ITEMS).next()?;
+    let object = contents(first, STRUCT).next()?;
+    let text = |key: &str| std::str::from_utf8(contents(entry_value(object, key)?, STRING).next()?).ok();
+    Some(keys.map(|key| text(key).unwrap_or_default()))
+}
+
+/// The value of `key` in an encoded `Metadata` or `Struct`.
+fn entry_value<'m>(map: &'m [u8], key: &str) -> Option<&'m [u8]> {
+    let entry = contents(map, ITEMS).find(|entry| contents(entry, KEY).next() == Some(key.as_bytes()))?;
+    contents(entry, VALUE).next()
 }
 
 /// Writes the content of the namespace: `{resources: [OBJECT], policies: [POLICY, …]}`.

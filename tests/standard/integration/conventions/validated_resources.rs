@@ -32,6 +32,10 @@ const VALIDATING_FILES: &[(&str, &str)] = &[
         "validated routes only get other names",
     ),
     (
+        "shared/xds/src/served_endpoints.rs",
+        "a load assignment is validated after it has got other endpoints",
+    ),
+    (
         "shared/xds/src/filter_hash.rs",
         "a validated listener only gets another route configuration name",
     ),

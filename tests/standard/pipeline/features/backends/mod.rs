@@ -5,6 +5,7 @@ mod backend_resource;
 mod backend_tls;
 mod broken_backends;
 mod cluster_settings;
+mod followed_endpoints;
 mod lean_profile;
 mod reference_grant;
 mod service_import;
