@@ -142,43 +142,78 @@ type ClientCertificates = BTreeMap<String, bool>;
 pub(crate) struct AuthenticationHistory {
     routes: OrdMap<RouteId, Arc<RouteFragment>>,
     listeners: ClientCertificates,
+    /// The routes that are attached to each listener, by its IR name.
+    attached: BTreeMap<Arc<str>, BTreeSet<RouteId>>,
     /// The protected entries of each route that has any.
     protected: BTreeMap<RouteId, Requirements>,
 }
 
 impl AuthenticationHistory {
-    /// Records a translation, and returns the routes that it leaves unprotected. Only changed routes are examined,
-    /// unless the listeners have changed.
+    /// Records a translation, and returns the routes that it leaves unprotected.
     pub(crate) fn update(&mut self, outcome: &PipelineOutput) -> Vec<UnprotectedRoute> {
-        let routes = &outcome.translation.routes;
-        let before = std::mem::replace(&mut self.routes, routes.clone());
-
-        let mut changed = BTreeSet::new();
-        for item in before.diff(routes) {
-            match item {
-                DiffItem::Add(id, _) | DiffItem::Update { old: _, new: (id, _) } => {
-                    changed.insert(id);
-                }
-                DiffItem::Remove(id, _) => {
-                    self.protected.remove(id);
-                }
-            }
-        }
-        let listeners = listeners(&outcome.translation);
-        if listeners != self.listeners {
-            changed.extend(routes.keys());
-            self.listeners = listeners;
-        }
-
         let mut unprotected = Vec::new();
-        for id in changed {
-            if let Some(route) = routes.get(id)
-                && let Some(found) = self.update_route(id, route, &outcome.resources)
+        for id in self.record_changes(&outcome.translation) {
+            if let Some(route) = outcome.translation.routes.get(&id)
+                && let Some(found) = self.update_route(&id, route, &outcome.resources)
             {
                 unprotected.push(found);
             }
         }
         unprotected
+    }
+
+    /// Takes in the routes and listeners of `translation`. Returns the routes that changed, and those of the listeners
+    /// that did.
+    fn record_changes(&mut self, translation: &Translation) -> BTreeSet<RouteId> {
+        let before = std::mem::replace(&mut self.routes, translation.routes.clone());
+        let mut changed = BTreeSet::new();
+        for item in before.diff(&translation.routes) {
+            match item {
+                DiffItem::Add(id, route) => {
+                    self.attach(id, route);
+                    changed.insert(id.clone());
+                }
+                DiffItem::Update {
+                    old: (_, old),
+                    new: (id, new),
+                } => {
+                    self.detach(id, old);
+                    self.attach(id, new);
+                    changed.insert(id.clone());
+                }
+                DiffItem::Remove(id, route) => {
+                    self.detach(id, route);
+                    self.protected.remove(id);
+                }
+            }
+        }
+
+        let earlier = std::mem::replace(&mut self.listeners, listeners(translation));
+        for (listener, routes) in &self.attached {
+            if earlier.get(&**listener) != self.listeners.get(&**listener) {
+                changed.extend(routes.iter().cloned());
+            }
+        }
+        changed
+    }
+
+    fn attach(&mut self, id: &RouteId, route: &RouteFragment) {
+        for (listener, _, _) in route.parents.iter().flat_map(|parent| parent.attachments()) {
+            let routes = self.attached.entry(Arc::clone(&listener.ir_name)).or_default();
+            routes.insert(id.clone());
+        }
+    }
+
+    fn detach(&mut self, id: &RouteId, route: &RouteFragment) {
+        for (listener, _, _) in route.parents.iter().flat_map(|parent| parent.attachments()) {
+            let Some(routes) = self.attached.get_mut(&listener.ir_name) else {
+                continue;
+            };
+            routes.remove(id);
+            if routes.is_empty() {
+                self.attached.remove(&listener.ir_name);
+            }
+        }
     }
 
     /// Records what `route` requires, and returns a report if it has lost a requirement.
@@ -506,6 +541,31 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
         assert_reported_once(&[protected, &[GATEWAY, &cart, &broken], open], 2, "spec.apiKeyAuth");
         assert_reported_once(&[&[GATEWAY, &cart, &broken], open], 1, "spec.apiKeyAuth");
         assert_reported_once(&[protected, &[&cart], open], 2, "spec.apiKeyAuth");
+    }
+
+    #[test]
+    fn new_listener_makes_only_its_own_routes_be_examined() {
+        let cart = route(&["a"]);
+        let other_gateway = GATEWAY.replace("name: edge", "name: other");
+        let other_route = cart
+            .replace("name: edge", "name: other")
+            .replacen("name: cart", "name: new", 1);
+        let mut history = AuthenticationHistory::default();
+        let mut cache = pipeline::Cache::default();
+        let mut examined = |documents: &[&str]| -> Vec<String> {
+            let objects = decode::manifests("test", &documents.join("\n---\n")).objects;
+            let resources = objects.into_iter().map(|found| found.object).collect();
+            let outcome = pipeline::run(&resources, &Config::default(), &mut cache);
+            let routes = history.record_changes(&outcome.translation);
+            routes.iter().map(|id| id.key.to_string()).collect()
+        };
+        assert_eq!(examined(&[BASE, GATEWAY, &cart]), ["shop/cart"]);
+        assert_eq!(
+            examined(&[BASE, GATEWAY, &cart, &other_gateway, &other_route]),
+            ["shop/new"]
+        );
+        assert!(examined(&[BASE, GATEWAY, &cart]).is_empty());
+        assert_eq!(history.attached.len(), 1);
     }
 
     #[test]

@@ -87,8 +87,9 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
         facts.older_routes = dump.routes().collect();
     }
     facts.routes = routes;
+    let served_names: BTreeSet<&str> = served.iter().map(AsRef::as_ref).collect();
     for name in &mut facts.routes {
-        if served.iter().any(|served| **served == **name) {
+        if served_names.contains(name.as_str()) {
             name.truncate(without_content_hash(name).len());
         }
     }
@@ -257,14 +258,15 @@ async fn loaded_route_configurations(admin: &mut AdminConnection, served: &[Arc<
 
 /// The `loaded` route configurations that are earlier versions of `served` ones that Envoy doesn't have yet.
 fn outdated_route_configurations<'l>(loaded: &'l [String], served: &[Arc<str>]) -> Vec<&'l str> {
-    let mut missing: Vec<&str> = Vec::new();
+    let loaded_names: BTreeSet<&str> = loaded.iter().map(String::as_str).collect();
+    let mut missing: BTreeSet<&str> = BTreeSet::new();
     for name in served {
-        if !loaded.iter().any(|loaded_name| *loaded_name == **name) {
-            missing.push(without_hashes(name));
+        if !loaded_names.contains(&**name) {
+            missing.insert(without_hashes(name));
         }
     }
     let loaded = loaded.iter().map(String::as_str);
-    loaded.filter(|name| missing.contains(&without_hashes(name))).collect()
+    loaded.filter(|name| missing.contains(without_hashes(name))).collect()
 }
 
 /// When the selected clusters were last updated. The dump is empty unless a few clusters are selected by name.

@@ -2,6 +2,7 @@
 //! parses it as a stream: 5,000 clusters are 15 MB.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 
 use gateway_xds::table::ResourcesOfType;
 use gateway_xds::without_content_hash;
@@ -47,6 +48,8 @@ impl EndpointCounters {
 #[derive(Default)]
 pub struct ClusterStatuses {
     clusters: Vec<ClusterStatus>,
+    /// The positions in `clusters`, by name. Computed on first use.
+    positions: OnceLock<BTreeMap<String, Vec<usize>>>,
 }
 
 #[derive(Default)]
@@ -85,6 +88,7 @@ impl ClusterStatuses {
         {
             cluster.read(rest);
         } else if let Some((name, stat_name)) = line.split_once("::observability_name::") {
+            self.positions = OnceLock::new();
             self.clusters.push(ClusterStatus {
                 name: name.to_owned(),
                 stat_name: stat_name.replace(':', "_"),
@@ -110,6 +114,7 @@ impl ClusterStatuses {
             cluster.name.truncate(without_content_hash(&cluster.name).len());
             !is_removed && seen.insert(cluster.name.clone())
         });
+        self.positions = OnceLock::new();
         self
     }
 
@@ -164,7 +169,7 @@ impl ClusterStatuses {
 
     /// How many requests the cluster `name` got.
     pub fn requests(&self, name: &str) -> Option<u64> {
-        let cluster = self.clusters.iter().find(|cluster| cluster.name == name)?;
+        let cluster = self.named(name).next()?;
         Some(cluster.hosts.iter().map(|host| host.counts.requests).sum())
     }
 
@@ -224,10 +229,21 @@ impl ClusterStatuses {
 
     /// The addresses of the endpoints of the cluster `name`.
     pub fn addresses(&self, name: &str) -> impl Iterator<Item = &str> {
-        let named = self.clusters.iter().filter(move |cluster| cluster.name == name);
-        named
+        self.named(name)
             .flat_map(|cluster| &cluster.hosts)
             .map(|host| host.address.as_str())
+    }
+
+    fn named(&self, name: &str) -> impl Iterator<Item = &ClusterStatus> {
+        let by_name = self.positions.get_or_init(|| {
+            let mut by_name: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+            for (position, cluster) in self.clusters.iter().enumerate() {
+                by_name.entry(cluster.name.clone()).or_default().push(position);
+            }
+            by_name
+        });
+        let positions = by_name.get(name).into_iter().flatten();
+        positions.filter_map(|position| self.clusters.get(*position))
     }
 }
 
