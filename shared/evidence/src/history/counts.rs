@@ -141,3 +141,15 @@ pub fn add_intervals<'i>(intervals: impl IntoIterator<Item = &'i Interval>) -> V
     }
     sum
 }
+
+/// Like [`add_intervals`], without a copy of each interval.
+pub(super) fn add_up_in_place(intervals: &mut Vec<Interval>) {
+    intervals.sort_by_key(|interval| (interval.start, std::cmp::Reverse(interval.seconds)));
+    intervals.dedup_by(|interval, last| {
+        let is_within = interval.start < last.end();
+        if is_within {
+            last.counts.add(&interval.counts);
+        }
+        is_within
+    });
+}

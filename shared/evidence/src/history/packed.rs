@@ -68,6 +68,14 @@ impl OutcomeTable {
     }
 }
 
+/// What is unpacked of an interval.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Detail {
+    Everything,
+    /// Its latencies stay empty. They take most of the time.
+    WithoutLatencies,
+}
+
 /// Intervals that don't overlap, the oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct PackedIntervals {
@@ -114,7 +122,7 @@ impl PackedIntervals {
         }
 
         let mut last = Reader(self.bytes.get(self.last_counts..).unwrap_or_default());
-        let mut counts = last.counts(outcomes).unwrap_or_default();
+        let mut counts = last.counts(outcomes, Detail::Everything).unwrap_or_default();
         counts.add(&interval.counts);
         Arc::make_mut(&mut self.bytes).truncate(self.last_counts);
         write_counts(self.bytes_mut(), &counts, outcomes);
@@ -128,7 +136,7 @@ impl PackedIntervals {
             return false;
         }
         let mut reader = Reader(self.bytes.get(self.previous_counts..).unwrap_or_default());
-        let mut counts = reader.counts(outcomes).unwrap_or_default();
+        let mut counts = reader.counts(outcomes, Detail::Everything).unwrap_or_default();
         let counts_end = self.bytes.len() - reader.0.len();
         if reader.span(interval.start) != Some((self.last_start, self.last_seconds)) {
             return false;
@@ -159,11 +167,15 @@ impl PackedIntervals {
     }
 
     pub(super) fn unpack(&self, outcomes: &OutcomeTable) -> Vec<Interval> {
+        self.unpack_with(outcomes, Detail::Everything)
+    }
+
+    pub(super) fn unpack_with(&self, outcomes: &OutcomeTable, detail: Detail) -> Vec<Interval> {
         let mut reader = Reader(&self.bytes);
         let mut intervals = Vec::new();
         let mut previous = 0;
         while let Some((start, seconds)) = reader.span(previous)
-            && let Some(counts) = reader.counts(outcomes)
+            && let Some(counts) = reader.counts(outcomes, detail)
         {
             intervals.push(Interval { start, seconds, counts });
             previous = start;
@@ -179,7 +191,7 @@ impl PackedIntervals {
             (packed.last_start, packed.last_seconds) = reader.span(packed.last_start)?;
             packed.previous_counts = packed.last_counts;
             packed.last_counts = bytes.len() - reader.0.len();
-            reader.counts(&OutcomeTable::default())?;
+            reader.counts(&OutcomeTable::default(), Detail::WithoutLatencies)?;
         }
         Some(Self {
             bytes: Arc::new(bytes),
@@ -319,7 +331,7 @@ impl Reader<'_> {
         Some((start, *LENGTHS.get((header & 3) as usize)?))
     }
 
-    fn counts(&mut self, outcomes: &OutcomeTable) -> Option<TrafficCounts> {
+    fn counts(&mut self, outcomes: &OutcomeTable, detail: Detail) -> Option<TrafficCounts> {
         let flags = self.number()?;
         let has = |flag: u64| flags & flag != 0;
 
@@ -332,7 +344,7 @@ impl Reader<'_> {
             counts.others.entry(outcome).or_default().add(self.count(has(SAMPLED))?);
         }
         if has(HAS_LATENCIES) {
-            counts.latencies = self.latencies(has(SAMPLED))?;
+            counts.latencies = self.latencies(has(SAMPLED), detail)?;
         }
         counts.time.filters = self.number_if(has(HAS_FILTER_TIME))?;
         counts.time.queue = self.number_if(has(HAS_QUEUE_TIME))?;
@@ -346,7 +358,7 @@ impl Reader<'_> {
         Some(SampledCount { estimated, logged })
     }
 
-    fn latencies(&mut self, is_sampled: bool) -> Option<Latencies> {
+    fn latencies(&mut self, is_sampled: bool, detail: Detail) -> Option<Latencies> {
         let mut bucket = u8::try_from(self.number()?).ok()?;
         let unit = self.number_if(is_sampled)?.max(1);
         let mut latencies = Latencies {
@@ -355,7 +367,9 @@ impl Reader<'_> {
         };
         loop {
             let entry = self.number()?;
-            latencies.buckets.insert(bucket, (entry >> 2).saturating_mul(unit));
+            if detail == Detail::Everything {
+                latencies.buckets.insert(bucket, (entry >> 2).saturating_mul(unit));
+            }
             let distance = match entry & 3 {
                 0 => break,
                 FAR => self.number()?,
@@ -363,7 +377,7 @@ impl Reader<'_> {
             };
             bucket = bucket.checked_add(u8::try_from(distance).ok()?)?;
         }
-        if !is_sampled {
+        if !is_sampled || detail == Detail::WithoutLatencies {
             latencies.logged = latencies.at_least(0);
         }
         Some(latencies)

@@ -12,9 +12,9 @@ use std::sync::Arc;
 use gateway_findings::report::ReportedObject;
 use serde::{Deserialize, Serialize};
 
-use super::counts::{Interval, OutcomeKey, TimeSpent, TrafficCounts, add_intervals};
+use super::counts::{Interval, OutcomeKey, TimeSpent, TrafficCounts, add_intervals, add_up_in_place};
 use super::estimate::SampledCount;
-use super::packed::{LONG, MINUTE, OutcomeTable, PackedIntervals, SHORT};
+use super::packed::{Detail, LONG, MINUTE, OutcomeTable, PackedIntervals, SHORT};
 
 /// How far back the history reaches, in seconds.
 pub const HISTORY_SECONDS: u64 = 60 * 60;
@@ -306,12 +306,23 @@ impl RuleHistory {
 
     /// Unpacks the intervals of the whole rule, the oldest first. None is longer than a minute.
     pub fn intervals(&self) -> Vec<Interval> {
-        let mut intervals = self.totals.unpack(&self.outcomes);
+        self.intervals_with(Detail::Everything)
+    }
+
+    /// The same with empty latencies, which is much faster.
+    #[doc(hidden)]
+    pub fn intervals_without_latencies(&self) -> Vec<Interval> {
+        self.intervals_with(Detail::WithoutLatencies)
+    }
+
+    fn intervals_with(&self, detail: Detail) -> Vec<Interval> {
+        let mut intervals = self.totals.unpack_with(&self.outcomes, detail);
         for series in &self.series {
-            let of_series = series.intervals.unpack(&self.outcomes);
+            let of_series = series.intervals.unpack_with(&self.outcomes, detail);
             intervals.extend(of_series.into_iter().filter(|interval| interval.seconds < LONG));
         }
-        add_intervals(&intervals)
+        add_up_in_place(&mut intervals);
+        intervals
     }
 
     /// The bytes that it has allocated.

@@ -51,6 +51,11 @@ fn sum<'i>(intervals: impl IntoIterator<Item = &'i Interval>) -> TrafficCounts {
 /// The number of requests, which the rule and its series have to agree on.
 fn total(history: &RuleHistory) -> u64 {
     let of_rule = sum(&history.intervals());
+    let mut without_latencies = history.intervals();
+    for interval in &mut without_latencies {
+        interval.counts.latencies = Latencies::default();
+    }
+    assert_eq!(history.intervals_without_latencies(), without_latencies);
     let series = history.series();
     assert_eq!(sum(series.iter().flat_map(|series| &series.intervals)), of_rule);
     of_rule.total().estimated

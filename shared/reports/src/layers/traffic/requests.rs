@@ -291,6 +291,7 @@ fn recently_dropped(entries: CounterPeriod) -> u64 {
 /// The past of a Route in all its fleets.
 struct RoutePast<'h> {
     history: &'h TrafficHistory,
+    /// They have no latencies.
     intervals: Vec<Interval>,
     /// When its last request ended, in milliseconds since 1970.
     last_request: Option<u64>,
@@ -303,7 +304,7 @@ impl<'h> RoutePast<'h> {
         let mut last_request = None;
         for ir_key in provenance.keys() {
             for (_, recorded) in rules_of(Some(&history.rules), ir_key, route) {
-                intervals.extend(recorded.intervals());
+                intervals.extend(recorded.intervals_without_latencies());
                 last_request = last_request.max(recorded.last_request());
             }
         }
