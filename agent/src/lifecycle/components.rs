@@ -27,6 +27,7 @@ use gateway_agent_diagnosis::paging::Pager;
 use gateway_agent_diagnosis::query_service::explain_service::ExplainService;
 use gateway_agent_diagnosis::query_service::freshness::FreshnessCheck;
 use gateway_agent_diagnosis::query_service::kept_expressions::KeptExpressions;
+use gateway_agent_diagnosis::query_service::limits::QueryLimits;
 use gateway_agent_diagnosis::query_service::preview::Previewer;
 use gateway_agent_diagnosis::unprotected::UnprotectedRoutes;
 use gateway_agent_diagnosis::{attribution, query_service};
@@ -532,6 +533,7 @@ impl<'s> Components<'s> {
             extensions: config.extension_kinds().into(),
             expressions: KeptExpressions::default(),
             access,
+            limits: QueryLimits::default(),
         };
 
         match listener {

@@ -126,6 +126,9 @@ impl<'f> StateResolver<'f> {
         let GraphPart::Object(ExplainKind::Route(kind), key) = route else {
             return Vec::new();
         };
+        if self.context.is_cancelled() {
+            return Vec::new();
+        }
         let id = RouteId {
             kind: *kind,
             key: key.clone(),
@@ -217,6 +220,9 @@ impl<'f> StateResolver<'f> {
             ParentKind::ListenerSet => ExplainKind::ListenerSet,
         };
         let subject = self.context.subject_of(kind, &parent.key);
+        if self.context.is_cancelled() {
+            return self.object_row(kind, &parent.key);
+        }
         if !self.readable.has(kind, &parent.key) || self.context.why_unread(kind.row(), &parent.key).is_some() {
             return unreadable_row(&subject);
         }

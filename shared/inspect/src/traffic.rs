@@ -23,6 +23,13 @@ impl Sample {
         self.proxies.iter().filter(|proxy| proxy.unknown.is_none()).count()
     }
 
+    /// The most series that one proxy has. The work of Envoy for a sample grows with it.
+    #[doc(hidden)]
+    pub fn most_series(&self) -> u32 {
+        let most = self.proxies.iter().map(|proxy| proxy.series.len()).max();
+        u32::try_from(most.unwrap_or(0)).unwrap_or(u32::MAX)
+    }
+
     /// The shared clusters whose counters belong to another Route, or to none, since `earlier`.
     fn reassigned_clusters(&self, earlier: &Self) -> BTreeSet<&str> {
         let before: BTreeMap<_, _> = earlier.shared_clusters().collect();

@@ -67,6 +67,9 @@ pub fn layers(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) 
 
 /// The results of all five layers of an object. Every view is made from these.
 pub fn diagnose(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Vec<LayerResult> {
+    if context.is_cancelled() {
+        return LayerResult::all_unknown("the query was cancelled");
+    }
     if let Some(why) = context.why_unknown(kind.row(), key) {
         return LayerResult::all_unknown(&why);
     }

@@ -262,6 +262,9 @@ fn row_with_cause(
 fn gateway_class_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<RowWithCause> {
     let mut rows = Vec::new();
     for class in context.outcome.resources.gateway_classes().iter() {
+        if context.is_cancelled() {
+            break;
+        }
         if filter.matches(ExplainKind::GatewayClass, &class.metadata)
             && !context.is_stand_in(ExplainKind::GatewayClass.row(), &class.key())
         {
@@ -276,6 +279,9 @@ fn gateway_class_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<RowW
 fn gateway_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<RowWithCause> {
     let mut rows = Vec::new();
     for gateway in context.outcome.resources.gateways().iter() {
+        if context.is_cancelled() {
+            break;
+        }
         if filter.matches(ExplainKind::Gateway, &gateway.metadata) {
             let subject = context.subject_of(ExplainKind::Gateway, &gateway.key());
             let class = gateway.spec.gateway_class_name.clone();
@@ -292,6 +298,9 @@ fn gateway_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<RowWithCau
 fn listener_set_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<RowWithCause> {
     let mut rows = Vec::new();
     for set in context.outcome.resources.listener_sets().iter() {
+        if context.is_cancelled() {
+            break;
+        }
         if filter.matches(ExplainKind::ListenerSet, &set.metadata) {
             let subject = context.subject_of(ExplainKind::ListenerSet, &set.key());
             let parent = words::parent(&set.spec.parent_ref, &set.key().namespace);
@@ -304,6 +313,9 @@ fn listener_set_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<RowWi
 fn route_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<RowWithCause> {
     let mut rows = Vec::new();
     for (id, fragment) in &context.outcome.translation.routes {
+        if context.is_cancelled() {
+            break;
+        }
         if let Some(metadata) = context.route_metadata(id.kind, &id.key)
             && filter.matches(ExplainKind::Route(id.kind), metadata)
         {
@@ -343,6 +355,9 @@ fn add_route_rows(context: &ExplainContext<'_>, fragment: &RouteFragment, rows: 
 fn policy_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<RowWithCause> {
     let mut rows = Vec::new();
     for object in context.outcome.resources.raw_objects().iter() {
+        if context.is_cancelled() {
+            break;
+        }
         // Extension resources that routes refer to have no parent of their own, so they are only listed on request.
         if object.id.kind == RawKind::Extension && object.targets.is_empty() && filter.objects.is_empty() {
             continue;
@@ -364,6 +379,9 @@ fn referenced_object_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<
     for kind in filter.referenced_kinds() {
         let kind_name = kind.names().kind;
         for key in resources.keys(kind_name) {
+            if context.is_cancelled() {
+                break;
+            }
             if let Some(metadata) = resources.metadata(kind_name, &key)
                 && filter.matches(ExplainKind::Used(kind), metadata)
                 && let Some(layers) = referenced::layers(context, kind, &key)

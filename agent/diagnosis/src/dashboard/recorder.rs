@@ -12,6 +12,7 @@ use gateway_reports::facts::evidence_scope::{self as concern, EvidenceScope};
 use gateway_reports::filter::Filter;
 use gateway_translate::decision::RouteKind;
 use tokio_util::task::AbortOnDropHandle;
+use tonic::Status;
 
 use crate::evidence::traffic::{TrafficSampler, traffic_filter};
 use crate::query_service::explain_service::{ExplainService, with_explain_context};
@@ -57,9 +58,12 @@ async fn poll_traffic(recording: std::sync::Weak<Mutex<Recording>>, service: Exp
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        let Some(sample) = sample_traffic(&service, &mut sampler).await else {
+        let sampling = sample_traffic(service.clone(), std::mem::take(&mut sampler));
+        // It fails before the first translation, which the page reports itself.
+        let Ok((sample, used_sampler)) = service.limits.run(sampling).await else {
             continue;
         };
+        sampler = used_sampler;
         let step = last.as_ref().map(|last| Arc::new(Traffic::between(last, &sample)));
         last = Some(sample);
 
@@ -89,17 +93,19 @@ fn objects_without_history(service: &ExplainService) -> Filter {
     }
 }
 
-/// The counters of those objects; `None` before the first translation, which the page reports itself.
-async fn sample_traffic(service: &ExplainService, sampler: &mut TrafficSampler) -> Option<Sample> {
-    let filter = objects_without_history(service);
-    let translated = service.translated().await.ok()?;
+/// The counters of those objects, and `sampler` for the next time.
+async fn sample_traffic(
+    service: ExplainService,
+    mut sampler: TrafficSampler,
+) -> Result<(Sample, TrafficSampler), Status> {
+    let filter = objects_without_history(&service);
+    let translated = service.translated().await?;
     let concern: EvidenceScope = with_explain_context(&translated, |context| {
         concern::of_objects(context, concern::objects(context, &filter))
     });
-    Some(
-        service
-            .evidence
-            .count(&translated.outcome, &concern, None, sampler)
-            .await,
-    )
+    let sample = service
+        .evidence
+        .count(&translated.outcome, &concern, None, &mut sampler)
+        .await;
+    Ok((sample, sampler))
 }

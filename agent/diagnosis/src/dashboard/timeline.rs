@@ -75,7 +75,7 @@ pub(super) struct RouteTraffic {
 impl RouteTraffic {
     pub(super) async fn fetch(client: &PageClient, period: Period) -> Result<Self, Status> {
         let history = client.service.readable_history(&client.authenticate().await?).await?;
-        let totals = history.totals(period.seconds()).await?;
+        let totals = history.totals(period.seconds())?;
         Ok(Self {
             history,
             period,
@@ -84,9 +84,9 @@ impl RouteTraffic {
     }
 
     /// The same requests in steps, only for `routes`. A history that is shorter than the period gets shorter steps.
-    pub(super) async fn steps_of(&self, routes: &[&ReportedObject]) -> Result<Timeline, Status> {
+    pub(super) fn steps_of(&self, routes: &[&ReportedObject]) -> Result<Timeline, Status> {
         let seconds = self.totals.seconds.max(MIN_ROW_SECONDS).min(self.period.seconds());
-        self.history.steps_of(routes, seconds, ROW_STEPS).await
+        self.history.steps_of(routes, seconds, ROW_STEPS)
     }
 }
 

@@ -198,16 +198,11 @@ async fn fetch_resources(
 
 /// The endpoints that one Envoy has, by cluster.
 async fn fetch_endpoints(admin: &mut AdminConnection, snapshot: &Snapshot) -> Result<Vec<ProxyResource>, String> {
-    // Runs concurrently with the request to Envoy.
-    let table = Arc::clone(&snapshot.metadata.translated);
-    let backend_names = tokio::task::spawn_blocking(move || {
-        let clusters = table.of(ResourceType::Cluster);
-        let names: Vec<Arc<str>> = clusters.iter().map(|cluster| Arc::clone(&cluster.name)).collect();
-        backends(&table, &names)
-    });
     let statuses = clusters::fetch_all(admin, &snapshot.table).await?;
-    let backend_names = backend_names.await.map_err(|error| error.to_string())?;
-    Ok(endpoints(statuses, &backend_names))
+    let table = &snapshot.metadata.translated;
+    let clusters = table.of(ResourceType::Cluster);
+    let names: Vec<Arc<str>> = clusters.iter().map(|cluster| Arc::clone(&cluster.name)).collect();
+    Ok(endpoints(statuses, &backends(table, &names)))
 }
 
 /// The resources in one `section` of Envoy's dump, compared with those of its `snapshot`.

@@ -9,7 +9,6 @@ use gateway_agent_controller::translation::{LatestTranslation, PublishedTranslat
 use gateway_agent_history::journal::Journal;
 use gateway_agent_provider::LoadedObjects;
 use gateway_agent_support::program::version::build_version;
-use gateway_agent_xds::cache::SnapshotCache;
 use gateway_api::envoy_gateway::EnvoyGateway;
 use gateway_api::envoy_gateway::extension::GroupVersionKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
@@ -38,9 +37,7 @@ use gateway_trace::live::{LiveProbe, ProbeResult};
 use gateway_trace::report::Trace;
 use gateway_trace::request::Request as TracedRequest;
 use gateway_trace::{AmbiguousGateway, gateways_to_tell_by_address, live, predict, trace};
-use gateway_xds::message::json::to_json;
-use gateway_xds::table::{Resource, ResourceType};
-use tokio::task::JoinError;
+use gateway_xds::table::ResourceType;
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
@@ -49,8 +46,10 @@ use crate::access::{Access, Requester, fleets, listing, names, tracing};
 use crate::evidence::EvidenceSources;
 use crate::evidence::live::ProbeClient;
 use crate::evidence::write_time::WriteTimeSource;
+use crate::query_service::dump;
 use crate::query_service::freshness::FreshnessCheck;
 use crate::query_service::kept_expressions::KeptExpressions;
+use crate::query_service::limits::{QueryLimits, cancellation, check_cancellation};
 use crate::query_service::object_status::ReportWithStatus;
 use crate::query_service::preview::Previewer;
 use crate::query_service::trace_request::{TraceQuery, probe_timeout};
@@ -85,21 +84,8 @@ pub struct ExplainService {
     pub expressions: KeptExpressions,
     /// Access control.
     pub access: Access,
-}
-
-/// A point-in-time view of all inputs to a response.
-struct ResponseInputs {
-    translated: Arc<PublishedTranslation>,
-    sources: Sources,
-    live: LiveEvidence,
-    without_slots: Vec<(Arc<str>, &'static str)>,
-}
-
-impl ResponseInputs {
-    fn context(&self) -> ExplainContext<'_> {
-        ExplainContext::new(&self.translated.outcome, &self.sources, Some(&self.live))
-            .with_proxies_without_slots(self.without_slots.clone())
-    }
+    /// What all queries together may use.
+    pub limits: QueryLimits,
 }
 
 impl ExplainService {
@@ -114,8 +100,15 @@ impl ExplainService {
         Ok((self.access.authenticate(&metadata, &extensions).await?, message))
     }
 
-    /// The latest translation. Waits for the first one if the agent has just started.
+    /// The latest translation, once the current query is [admitted](QueryLimits::admit).
     pub(crate) async fn translated(&self) -> Result<Arc<PublishedTranslation>, Status> {
+        let routes = self.latest_translation().await?.outcome.translation.routes.len();
+        self.limits.admit(routes).await?;
+        self.latest_translation().await
+    }
+
+    /// Waits for the first translation if the agent has just started.
+    async fn latest_translation(&self) -> Result<Arc<PublishedTranslation>, Status> {
         let mut latest = self.latest.clone();
         let first = tokio::time::timeout(FIRST_TRANSLATION_TIMEOUT, latest.wait_for(Option::is_some)).await;
         if let Ok(Ok(current)) = first
@@ -128,8 +121,7 @@ impl ExplainService {
         ))
     }
 
-    /// Builds a response on a blocking thread, since that may be slow with many objects. Live evidence is only gathered
-    /// for `concern`.
+    /// Builds a response. Live evidence is only gathered for `concern`.
     async fn respond<T: Send + 'static>(
         &self,
         translated: Arc<PublishedTranslation>,
@@ -150,9 +142,6 @@ impl ExplainService {
         nameable: VisibleObjects,
         make: impl FnOnce(&ExplainContext<'_>) -> Result<T, Status> + Send + 'static,
     ) -> Result<T, Status> {
-        // Runs concurrently with the queries to the proxies.
-        let loaded = Arc::clone(&translated.loaded);
-        let sources = tokio::task::spawn_blocking(move || sources(&loaded));
         let resolved: Vec<_> = with_explain_context(&translated, |context| {
             objects
                 .iter()
@@ -166,16 +155,14 @@ impl ExplainService {
         let mut live = self.evidence.gather(&translated.outcome, &concern, &scope).await;
         live.stale = self.write_times.stale(&translated.outcome, &self.journal, objects);
 
-        let sources = sources.await.map_err(internal_error)?;
-        let inputs = ResponseInputs {
-            translated,
-            sources,
-            live,
-            without_slots: self.evidence.proxies_without_slots(),
-        };
-        tokio::task::spawn_blocking(move || make(&inputs.context().with_visibility(nameable)))
-            .await
-            .map_err(internal_error)?
+        let sources = sources(&translated.loaded);
+        let context = ExplainContext::new(&translated.outcome, &sources, Some(&live))
+            .with_proxies_without_slots(self.evidence.proxies_without_slots())
+            .with_visibility(nameable)
+            .with_cancellation(cancellation());
+        let response = make(&context);
+        check_cancellation()?;
+        response
     }
 
     /// Traces a request and stores its Gateway in `wanted`. `results` are those of sending it, if it was sent. The
@@ -333,6 +320,7 @@ impl Agent for ExplainService {
         let nameable = names::nameable(&requester, &translated.outcome.resources, &objects).await?;
         let reports = self.respond_for(&objects, translated, concern, nameable, move |context| {
             let reports = questions.iter().map(|question| {
+                check_cancellation()?;
                 let report = explain(question, context);
                 if wants_status {
                     json(&ReportWithStatus::new(report, question, context))
@@ -582,7 +570,7 @@ impl Agent for ExplainService {
         requester.require(&RbacPermission::list_all_secrets()).await?;
         let kinds = resource_types(&type_urls)?;
 
-        let cache = self.evidence.cache.clone();
+        let cache = &self.evidence.cache;
         let mut keys = cache.keys();
         if !ir_key.is_empty() {
             keys.retain(|key| **key == *ir_key);
@@ -591,9 +579,7 @@ impl Agent for ExplainService {
             }
         }
 
-        // Each fleet is encoded only when the stream reaches it.
-        let resources = keys.into_iter().flat_map(move |key| dump_fleet(&cache, &key, &kinds));
-        Ok(Response::new(Box::pin(tokio_stream::iter(resources))))
+        Ok(Response::new(dump::resources(cache, &keys, &kinds, &self.limits)))
     }
 
     async fn version(&self, _: Request<VersionRequest>) -> Result<Response<VersionResponse>, Status> {
@@ -666,36 +652,6 @@ fn resource_types(type_urls: &[String]) -> Result<Vec<ResourceType>, Status> {
         kinds.push(kind);
     }
     Ok(kinds)
-}
-
-/// The resources of these `kinds` that a fleet is served; none if it has been removed meanwhile.
-fn dump_fleet(cache: &SnapshotCache, ir_key: &str, kinds: &[ResourceType]) -> Vec<Result<DumpedResource, Status>> {
-    let Some(snapshot) = cache.get(ir_key) else {
-        return Vec::new();
-    };
-    let mut dumped = Vec::new();
-    for &kind in kinds {
-        for resource in snapshot.annotated().of(kind).iter() {
-            dumped.push(dump_resource(ir_key, kind, resource));
-        }
-    }
-    dumped
-}
-
-fn dump_resource(ir_key: &str, kind: ResourceType, resource: &Resource) -> Result<DumpedResource, Status> {
-    let document = to_json(kind, resource).map_err(|error| Status::internal(error.to_string()))?;
-    Ok(DumpedResource {
-        ir_key: ir_key.to_owned(),
-        type_url: kind.type_url().to_owned(),
-        name: resource.name.to_string(),
-        version: resource.version_info(),
-        json: json(&document)?,
-    })
-}
-
-/// The status for a task that has panicked.
-fn internal_error(error: JoinError) -> Status {
-    Status::internal(format!("internal error while handling the request: {error}"))
 }
 
 /// The filter of a list request. `extensions` are the extension server kinds.

@@ -22,13 +22,14 @@ use gateway_reports::resolve;
 use tonic::{Request, Status};
 
 use super::explain_service::{ExplainService, evidence_scope, json, object_query, with_explain_context};
+use super::limits::{cancellation, check_cancellation};
 use crate::access::authorization::RbacPermission;
 use crate::access::{Requester, history as access};
 
 /// The history of the Gateways and Routes that one requester may list, at one moment.
 pub(crate) struct ReadableHistory {
     translated: Arc<PublishedTranslation>,
-    live: Arc<LiveEvidence>,
+    live: LiveEvidence,
     scope: TimelineScope,
     owners: BTreeSet<ReportedObject>,
     nameable: VisibleObjects,
@@ -36,27 +37,22 @@ pub(crate) struct ReadableHistory {
 
 impl ReadableHistory {
     /// The totals of the last `seconds`, with a row for everything that had traffic.
-    pub(crate) async fn totals(&self, seconds: u64) -> Result<Timeline, Status> {
-        self.rows(self.scope.clone(), seconds, 0).await
+    pub(crate) fn totals(&self, seconds: u64) -> Result<Timeline, Status> {
+        self.rows(self.scope.clone(), seconds, 0)
     }
 
     /// The last `seconds` of a few `objects`, in at most so many `steps`.
-    pub(crate) async fn steps_of(
-        &self,
-        objects: &[&ReportedObject],
-        seconds: u64,
-        steps: u32,
-    ) -> Result<Timeline, Status> {
+    pub(crate) fn steps_of(&self, objects: &[&ReportedObject], seconds: u64, steps: u32) -> Result<Timeline, Status> {
         let mut scope = self.scope.clone();
         for owner in &self.owners {
             if !objects.iter().any(|object| object.is_same_object(owner)) {
                 scope.hide(owner.clone());
             }
         }
-        self.rows(scope, seconds, steps).await
+        self.rows(scope, seconds, steps)
     }
 
-    async fn rows(&self, scope: TimelineScope, seconds: u64, steps: u32) -> Result<Timeline, Status> {
+    fn rows(&self, scope: TimelineScope, seconds: u64, steps: u32) -> Result<Timeline, Status> {
         let query = TimelineQuery {
             seconds,
             by: RowKind::Route,
@@ -66,13 +62,7 @@ impl ReadableHistory {
         let build = move |context: &ExplainContext<'_>, history: &TrafficHistory| {
             traffic_rows(context, &scope, history, gaps, query).ok_or_else(clock_error)
         };
-        read_history(
-            Arc::clone(&self.translated),
-            Arc::clone(&self.live),
-            self.nameable.clone(),
-            build,
-        )
-        .await
+        read_history(&self.translated, &self.live, self.nameable.clone(), build)
     }
 }
 
@@ -82,7 +72,7 @@ impl ExplainService {
         let translated = self.translated().await?;
         let mut scope = with_explain_context(&translated, TimelineScope::everything);
         let requests = request_scope(&translated, std::slice::from_ref(&scope));
-        let live = Arc::new(self.evidence.traffic_only(&requests).await);
+        let live = self.evidence.traffic_only(&requests).await;
         let history = live.history.as_ref().ok_or_else(no_history)?;
         let owners = with_explain_context(&translated, |context| scope.owners(context, history));
         let visibility = access::restrict(&mut scope, owners.clone(), requester, &translated.outcome.resources).await?;
@@ -141,7 +131,7 @@ impl ExplainService {
             }
             timeline(context, &scope, history, gaps, query).ok_or_else(clock_error)
         };
-        let timeline = read_history(translated, Arc::new(live), visibility.nameable, build).await?;
+        let timeline = read_history(&translated, &live, visibility.nameable, build)?;
         Ok(Timeline {
             hidden: visibility.hidden,
             ..timeline
@@ -169,7 +159,7 @@ impl ExplainService {
         // Only the proxies know of requests that hang.
         let concern = evidence_scope(&translated, scopes.iter().flat_map(TimelineScope::objects));
         let requests = request_scope(&translated, &scopes);
-        let live = Arc::new(self.evidence.gather(&translated.outcome, &concern, &requests).await);
+        let live = self.evidence.gather(&translated.outcome, &concern, &requests).await;
         let history = live.history.as_ref().ok_or_else(no_history)?;
         let query = ObservationQuery {
             began: if began == 0 {
@@ -197,8 +187,7 @@ impl ExplainService {
                 let observation = observe(context, &scope, history, &gaps, query, &mut state);
                 Ok((observation.ok_or_else(clock_error)?, state))
             };
-            let (mut observation, state) =
-                read_history(Arc::clone(&translated), Arc::clone(&live), visibility.nameable, build).await?;
+            let (mut observation, state) = read_history(&translated, &live, visibility.nameable, build)?;
             for hidden in visibility.hidden {
                 observation.notes.push(format!("not observed: {hidden}"));
             }
@@ -238,19 +227,20 @@ fn request_scope(translated: &PublishedTranslation, scopes: &[TimelineScope]) ->
     requests
 }
 
-/// Calls `read` with the history of `live` on a blocking thread, since unpacking thousands of rules is slow.
-async fn read_history<T: Send + 'static>(
-    translated: Arc<PublishedTranslation>,
-    live: Arc<LiveEvidence>,
+/// Calls `read` with the history of `live`.
+fn read_history<T>(
+    translated: &PublishedTranslation,
+    live: &LiveEvidence,
     nameable: VisibleObjects,
-    read: impl FnOnce(&ExplainContext<'_>, &TrafficHistory) -> Result<T, Status> + Send + 'static,
+    read: impl FnOnce(&ExplainContext<'_>, &TrafficHistory) -> Result<T, Status>,
 ) -> Result<T, Status> {
-    let task = tokio::task::spawn_blocking(move || {
-        let sources = Sources::default();
-        let context = ExplainContext::new(&translated.outcome, &sources, Some(&live)).with_visibility(nameable);
-        read(&context, live.history.as_ref().ok_or_else(no_history)?)
-    });
-    task.await.map_err(|error| Status::internal(error.to_string()))?
+    let sources = Sources::default();
+    let context = ExplainContext::new(&translated.outcome, &sources, Some(live))
+        .with_visibility(nameable)
+        .with_cancellation(cancellation());
+    let response = read(&context, live.history.as_ref().ok_or_else(no_history)?);
+    check_cancellation()?;
+    response
 }
 
 fn no_history() -> Status {

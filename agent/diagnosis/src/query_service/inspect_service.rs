@@ -36,6 +36,7 @@ use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
 use super::explain_service::{ExplainService, REQUEST_LIMIT, evidence_scope, json, object_query, with_explain_context};
+use super::limits::check_cancellation;
 use crate::access::authorization::RbacPermission;
 use crate::access::{Requester, fleets, inspection, listing};
 use crate::evidence::levels::{LogLevelOverrides, configured_levels, selected_proxy};
@@ -43,6 +44,11 @@ use crate::evidence::traffic::{TrafficSampler, traffic_filter};
 
 /// The minimum interval between samples of proxy stats.
 const MIN_SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The pause after a sample, for each series of its largest proxy and at most. Envoy applies no configuration while it
+/// reads its statistics, so large samples must not follow each other at once.
+const PAUSE_PER_SERIES: Duration = Duration::from_micros(100);
+const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 /// The maximum duration of a log level override, in seconds.
 const MAX_OVERRIDE_SECONDS: u64 = 24 * 60 * 60;
@@ -77,11 +83,14 @@ struct TrafficSubscription {
     target: Option<(ExplainKind, ReportedObject)>,
     sampler: TrafficSampler,
     ticks: Interval,
+    /// The least time before the next sample.
+    pause: Duration,
 }
 
 impl TrafficSubscription {
     /// Waits for the next tick, and returns the current counters, limited to what the requester may see.
-    async fn next_response(&mut self) -> Result<TrafficResponse, Status> {
+    async fn next_response(mut self) -> Result<Option<(TrafficResponse, Self)>, Status> {
+        tokio::time::sleep(self.pause).await;
         self.ticks.tick().await;
 
         let service = &self.service.explain_service;
@@ -92,8 +101,9 @@ impl TrafficSubscription {
             .evidence
             .count(&translated.outcome, &concern, named, &mut self.sampler)
             .await;
+        self.pause = PAUSE_PER_SERIES.saturating_mul(sample.most_series()).min(MAX_PAUSE);
         let sample = inspection::redact_traffic(sample, named, &self.requester).await?;
-        Ok(TrafficResponse { sample: json(&sample)? })
+        Ok(Some((TrafficResponse { sample: json(&sample)? }, self)))
     }
 }
 
@@ -325,10 +335,11 @@ impl Inspect for InspectService {
             target,
             sampler: TrafficSampler::default(),
             ticks,
+            pause: Duration::ZERO,
         };
-        let samples = stream::unfold(state, |mut state| async move {
-            let response = state.next_response().await;
-            Some((response, state))
+        let limits = self.explain_service.limits.clone();
+        let samples = stream::try_unfold(state, move |state: TrafficSubscription| {
+            limits.run(state.next_response())
         });
         Ok(Response::new(Box::pin(samples.take_until(self.overrides.stopped()))))
     }
@@ -353,6 +364,7 @@ impl Inspect for InspectService {
                 continue;
             };
             for &kind in &kinds {
+                check_cancellation()?;
                 if held {
                     queries.push(self.held_resources(&translated, Arc::clone(&snapshot), kind, only_proxy));
                 } else {

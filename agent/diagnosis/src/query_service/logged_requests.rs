@@ -54,8 +54,7 @@ impl ExplainService {
                 }
             }
         }
-        let parsing = tokio::task::spawn_blocking(move || parse(reader, &lines));
-        parsing.await.map_err(|error| Status::internal(error.to_string()))
+        Ok(parse(reader, &lines))
     }
 }
 

@@ -1,11 +1,13 @@
 //! Serves the API for `kubectl gateway`: on a host over a Unix socket or in plaintext, in a cluster over TLS to
 //! authenticated callers.
 
+mod dump;
 pub mod explain_service;
 pub mod freshness;
 pub(crate) mod history;
 mod inspect_service;
 pub mod kept_expressions;
+pub mod limits;
 pub(crate) mod logged_requests;
 mod object_status;
 pub mod preview;
@@ -33,6 +35,7 @@ use crate::dashboard::pages;
 use crate::evidence::levels::LogLevelOverrides;
 use explain_service::ExplainService;
 use inspect_service::InspectService;
+use limits::limit_request;
 
 /// Serves the agent's own user over a Unix socket until `stop`.
 pub fn serve_socket(service: ExplainService, listener: UnixListener, tasks: &Tasks, stop: &CancellationToken) {
@@ -88,7 +91,8 @@ fn routes(service: ExplainService, tasks: &Tasks, stop: &CancellationToken) -> R
     let services = Routes::new(service.clone().into_server())
         .add_service(inspect)
         .into_axum_router();
-    services.merge(pages(service)).into()
+    let within_limits = axum::middleware::from_fn_with_state(service.limits.clone(), limit_request);
+    services.merge(pages(service)).layer(within_limits).into()
 }
 
 fn report(served: Result<(), tonic::transport::Error>) {

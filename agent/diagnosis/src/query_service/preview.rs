@@ -9,16 +9,19 @@ use gateway_api::any_object::AnyObject;
 use gateway_api::config::Config;
 use gateway_api::kinds::ObjectKind;
 use gateway_findings::query::ExplainKind;
-use gateway_preview::preview_with;
+use gateway_preview::Translations;
 use gateway_preview::report::Preview;
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::Sources;
 use gateway_reports::facts::visibility::VisibleObjects;
-use gateway_resources::decode;
+use gateway_resources::{Resources, decode};
 use kube::Client;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 use tonic::Status;
 
 use crate::access::{Requester, names, previewing};
+use crate::query_service::limits::{cancellation, check_cancellation};
 use crate::query_service::preview_limits;
 
 /// Makes previews, one at a time: each may need a full translation.
@@ -78,22 +81,37 @@ impl Previewer {
 
         let assumed = preview_limits::keep_stored_limits(&before, &mut objects);
 
-        let Ok(permit) = Arc::clone(&self.permits).acquire_owned().await else {
+        let Ok(permit) = self.permits.acquire().await else {
             return Err(Status::unavailable("the agent is stopping"));
         };
-        let config = Arc::clone(&self.config);
-        let cache = self.cache.clone();
-        let translate = move || {
-            // The work continues if the caller disconnects, so it holds the permit.
-            let _permit = permit;
-            preview_limits::check_growth(&before, &objects, &config)?;
-            Ok::<_, Status>(preview_with(cache.copy(), &before, &objects, &config, &nameable))
-        };
-        let mut preview = tokio::task::spawn_blocking(translate)
-            .await
-            .map_err(|error| Status::internal(format!("internal error while handling the request: {error}")))??;
+        let mut preview = self.translate_and_compare(&before, &objects, &nameable)?;
+        drop(permit);
         preview.assumed.extend(assumed);
         previewing::redact(preview, requester).await
+    }
+
+    /// The effect of applying `objects` to `before`. A translation that has begun is finished even without a client.
+    fn translate_and_compare(
+        &self,
+        before: &Resources,
+        objects: &[AnyObject],
+        nameable: &VisibleObjects,
+    ) -> Result<Preview, Status> {
+        preview_limits::check_growth(before, objects, &self.config)?;
+        let cache = self.cache.copy();
+        check_cancellation()?;
+        let translations = Translations::new(cache, before, objects, &self.config);
+        check_cancellation()?;
+
+        let sources = Sources::default();
+        let context = |outcome| {
+            ExplainContext::new(outcome, &sources, None)
+                .with_visibility(nameable.clone())
+                .with_cancellation(cancellation())
+        };
+        let preview = translations.compare(&context(&translations.current), &context(&translations.proposed));
+        check_cancellation()?;
+        Ok(preview)
     }
 }
 

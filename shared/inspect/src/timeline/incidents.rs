@@ -60,6 +60,9 @@ impl<'a, 'c> IncidentList<'a, 'c> {
 
     /// Adds the incidents of `source`. With `lists_strays`, every failure is in one.
     pub(super) fn add(&mut self, source: &TrafficSource<'_>, lists_strays: bool) {
+        if self.context.is_cancelled() {
+            return;
+        }
         let mut found = incidents(self.context, self.history, source.id, self.from);
         found.retain(|incident| {
             incident.level != Severity::Info || (lists_strays && kind_of(incident) == IncidentKind::Failed)

@@ -20,6 +20,7 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::ObjectKind;
@@ -87,6 +88,8 @@ pub struct ExplainContext<'a> {
     pub(crate) blocked_starts: RefCell<BTreeMap<String, (String, &'static str)>>,
     /// The IR key of each proxy that can't use filter slots, and why.
     pub(crate) proxies_without_slots: Vec<(Arc<str>, &'static str)>,
+    /// Set when the answer is no longer wanted.
+    cancellation: Option<Arc<AtomicBool>>,
     /// Which objects suggestions may name.
     visible: VisibleObjects,
     /// The other controllers and the context of their adopted translation, if any object is theirs.
@@ -121,6 +124,7 @@ impl<'a> ExplainContext<'a> {
             routes_by_host: RefCell::new(BTreeMap::new()),
             blocked_starts: RefCell::new(BTreeMap::new()),
             proxies_without_slots: Vec::new(),
+            cancellation: None,
             visible: VisibleObjects::Everything,
             others: None,
             is_adopted: false,
@@ -178,6 +182,20 @@ impl<'a> ExplainContext<'a> {
     /// The context of the translation in which the classes of other controllers are ours.
     pub fn adopted(&self) -> Option<&Self> {
         self.others.as_ref().map(|(_, adopted)| &**adopted)
+    }
+
+    /// Makes the loops over objects end early once `flag` is set. The caller must then discard the answer.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_cancellation(mut self, flag: Arc<AtomicBool>) -> Self {
+        self.cancellation = Some(flag);
+        self
+    }
+
+    /// Whether the answer is no longer wanted.
+    #[doc(hidden)]
+    pub fn is_cancelled(&self) -> bool {
+        self.cancellation.as_ref().is_some_and(|flag| flag.load(Ordering::Relaxed))
     }
 
     /// Restricts suggestions to the objects that `visible` allows.

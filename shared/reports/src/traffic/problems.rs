@@ -81,6 +81,9 @@ fn add_request_problems(context: &ExplainContext<'_>, live: &LiveEvidence, probl
 
     let idle = RuleRequests::default();
     for id in ids {
+        if context.is_cancelled() {
+            break;
+        }
         let Some(route) = RuleId::route(&id.rule) else { continue };
         let requests = recent.get(id).unwrap_or(&idle);
         let found = match context.outcome.translation.routes.get(&route) {

@@ -40,7 +40,7 @@ pub(in crate::dashboard) async fn page(client: PageClient, Query(query): Query<R
 
     let objects: Vec<_> = shown.iter().map(|route| &route.worst.object).collect();
     let charts = match &traffic {
-        Ok(known) => Some(known.steps_of(&objects).await?),
+        Ok(known) => Some(known.steps_of(&objects)?),
         Err(_) => None,
     };
 
