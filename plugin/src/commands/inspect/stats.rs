@@ -31,6 +31,9 @@ use crate::render::time_with_seconds;
 /// How often proxies are sampled. Each sample is one point in the charts.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
+/// With many series, the time between two samples for each of them. A busy Route has two, one of them for its backend.
+const INTERVAL_PER_SERIES: Duration = Duration::from_micros(500);
+
 /// For how long `--watch` shows the same verdicts.
 const VERDICT_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -257,7 +260,7 @@ fn measure(
     }
 
     let mut exit = None;
-    client.agent()?.traffic(target, window.interval, |sample| {
+    let mut add_sample = |window: &mut SampleWindow, sample: Sample| -> Result<ControlFlow<()>, Failure> {
         window.push(sample);
         if !args.watch && !window.is_full() {
             return Ok(ControlFlow::Continue(()));
@@ -275,7 +278,24 @@ fn measure(
         } else {
             ControlFlow::Break(())
         })
+    };
+
+    // The first sample shows how large they are. If it is large, a second stream gets the others less often.
+    let mut is_slowed = false;
+    client.agent()?.traffic(target, window.interval, |sample| {
+        if window.samples.is_empty() && window.slow_down_for(sample.most_series()) {
+            is_slowed = true;
+            window.push(sample);
+            return Ok(ControlFlow::Break(()));
+        }
+        add_sample(&mut window, sample)
     })?;
+    if is_slowed {
+        std::thread::sleep(window.interval);
+        client
+            .agent()?
+            .traffic(target, window.interval, |sample| add_sample(&mut window, sample))?;
+    }
 
     exit.ok_or_else(|| {
         Failure::new(
@@ -305,6 +325,21 @@ impl SampleWindow {
             interval,
             intervals: usize::try_from(intervals).unwrap_or(usize::MAX).max(1),
         }
+    }
+
+    /// Covers the same period with fewer samples, if each has many `series`. Returns whether it does.
+    fn slow_down_for(&mut self, series: u32) -> bool {
+        let intervals = u32::try_from(self.intervals).unwrap_or(u32::MAX);
+        let period = self.interval.saturating_mul(intervals);
+        let shortest = INTERVAL_PER_SERIES.saturating_mul(series);
+        let fitting = period.as_micros() / shortest.as_micros().max(1);
+        let fewer = u32::try_from(fitting).unwrap_or(u32::MAX).max(1);
+        if fewer >= intervals {
+            return false;
+        }
+        self.interval = period / fewer;
+        self.intervals = fewer as usize;
+        true
     }
 
     fn push(&mut self, sample: Sample) {
@@ -535,4 +570,30 @@ fn print_table(text: &str, printer: &mut Printer<'_>) -> Result<(), Failure> {
         printer.note(remark.trim_end());
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn window_with_many_series_covers_its_period_with_fewer_samples() {
+        // The period in seconds, the series, and the expected intervals with their length in milliseconds.
+        for (seconds, series, intervals, milliseconds) in [
+            (5, 0, 5, 1_000),
+            (5, 2_000, 5, 1_000),
+            (5, 4_000, 2, 2_500),
+            (5, 10_000, 1, 5_000),
+            (5, 80_000, 1, 5_000),
+            (1, 10_000, 1, 1_000),
+            (60, 10_000, 12, 5_000),
+            (60, 40_000, 3, 20_000),
+        ] {
+            let mut window = SampleWindow::new(Duration::from_secs(seconds));
+            let usual = window.intervals;
+            assert_eq!(window.slow_down_for(series), intervals < usual, "{seconds} s, {series}");
+            assert_eq!(window.intervals, intervals, "{seconds} s, {series}");
+            assert_eq!(window.interval.as_millis(), milliseconds, "{seconds} s, {series}");
+        }
+    }
 }
