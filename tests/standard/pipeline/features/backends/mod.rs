@@ -5,6 +5,7 @@ mod backend_resource;
 mod backend_tls;
 mod broken_backends;
 mod cluster_settings;
+#[cfg(test)]
 mod followed_endpoints;
 mod lean_profile;
 mod reference_grant;
