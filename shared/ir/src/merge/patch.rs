@@ -40,19 +40,42 @@ pub fn apply_one(
     operation: &JsonPatchOperation,
     allowance: &mut Allowance,
 ) -> Result<(), Diagnostic> {
+    let pointers = target_pointers(document, operation)?;
+    apply_at_pointers(document, operation, &pointers, allowance)
+}
+
+/// The locations in `document` at which `operation` applies, in that order, as JSON pointers.
+///
+/// # Errors
+/// When the operation is invalid, or its JSON path selects nothing.
+#[doc(hidden)]
+pub fn target_pointers(document: &Value, operation: &JsonPatchOperation) -> Result<Vec<String>, Diagnostic> {
     if let Some(fault) = operation.validate() {
         return Err(fault);
     }
 
-    let mut pointers = selected_pointers(document, operation)?;
+    let mut places = selected_pointers(document, operation)?;
     if operation.op == JsonPatchOp::Remove {
         // Last first, because removing a list item shifts the later ones.
-        pointers.reverse();
+        places.reverse();
     }
+    let path = operation.path.as_deref().unwrap_or_default();
+    Ok(places.iter().map(|place| joined(place, path)).collect())
+}
 
-    for place in pointers {
-        let pointer = joined(&place, operation.path.as_deref().unwrap_or_default());
-        if let Err(reason) = apply_at(document, operation, &pointer, allowance) {
+/// Like [`apply_one`], with the result of [`target_pointers`].
+///
+/// # Errors
+/// As for [`apply_one`].
+#[doc(hidden)]
+pub fn apply_at_pointers(
+    document: &mut Value,
+    operation: &JsonPatchOperation,
+    pointers: &[String],
+    allowance: &mut Allowance,
+) -> Result<(), Diagnostic> {
+    for pointer in pointers {
+        if let Err(reason) = apply_at(document, operation, pointer, allowance) {
             let message = format!("{} at \"{pointer:.200}\" failed: {reason}", operation.op.as_str());
             return Err(Diagnostic::new(FieldPath::root(), INVALID, message));
         }

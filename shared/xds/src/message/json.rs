@@ -299,6 +299,19 @@ pub fn from_json(kind: ResourceType, json: &Value) -> Result<Resource, JsonError
     Ok(Resource::new(name, encode_dynamic(&message)))
 }
 
+/// Encodes the JSON of a `message` that is part of a resource.
+pub(crate) fn encode_part(message: &str, json: &Value) -> Result<Vec<u8>, String> {
+    let descriptor = message_descriptor(message).map_err(|error| error.message)?;
+    Ok(encode_dynamic(&parse_message(&descriptor, json)?))
+}
+
+/// The JSON of a `message` that is part of a resource, with field names as in Envoy's documentation.
+pub(crate) fn decode_part(message: &str, encoded: &[u8]) -> Result<Value, String> {
+    let descriptor = message_descriptor(message).map_err(|error| error.message)?;
+    let decoded = DynamicMessage::decode(descriptor, encoded).map_err(|reason| reason.to_string())?;
+    message_json(&decoded, FieldNaming::Proto)
+}
+
 /// The name in the JSON of a resource, unless it is missing or empty.
 fn resource_name(kind: ResourceType, json: &Value) -> Option<&str> {
     let field = if kind == ResourceType::Endpoints {
