@@ -1,5 +1,5 @@
-//! Fleet resources that belong to no HTTP route: the readiness listener, TCP and UDP, log and trace collectors, the
-//! proxies' own cluster and certificate.
+//! Fleet resources that belong to no route: the readiness listener, log and trace collectors, the proxies' own cluster
+//! and certificate.
 
 use gateway_ir::destination::{BackendCluster, RouteDestination};
 use gateway_ir::telemetry::metrics::Metrics;
@@ -7,12 +7,10 @@ use gateway_ir::traffic::health_check::ProxyHealthCheckLog;
 use gateway_ir::traffic::load_balancer::{LeastRequest, LoadBalancer, PreferLocalZone};
 use gateway_ir::xds::{GlobalResources, Xds};
 
-use super::cluster::add_cluster;
 use super::cluster::dns::ip_family;
 use super::cluster::source::{ClusterSource, ClusterTraffic};
+use super::cluster::{add_cluster, empty};
 use super::listener::ready::ready_listener;
-use super::listener::tcp::{TcpContext, add_tcp_resources};
-use super::listener::udp::add_udp;
 use super::options::XdsBuildOptions;
 use super::problem::{BuildError, XdsProblem};
 use super::table::ResourceType;
@@ -21,7 +19,7 @@ use super::telemetry::access_log::log_clusters;
 use super::telemetry::tracing::collector_cluster;
 use super::tls::secrets;
 
-/// Adds everything but HTTP and the shared clusters.
+/// Adds the resources that belong to no listener or route, except the shared clusters.
 pub(super) fn add_global(
     ir: &Xds,
     options: &XdsBuildOptions,
@@ -35,21 +33,19 @@ pub(super) fn add_global(
         }
     }
 
-    let context = TcpContext::new(ir, options);
-    for listener in &ir.tcp {
-        add_tcp_resources(listener, &context, resources, problems);
-    }
-    for listener in &ir.udp {
-        add_udp(listener, &context, options, resources, problems);
+    if needs_empty_cluster(ir) {
+        resources.cluster(&empty::cluster(empty::NAME));
     }
 
+    let metrics = ir.metrics.as_ref();
+    let health_check_log = ir.health_check_log.as_ref();
     if let Some(log) = &ir.access_log {
-        for cluster in log_clusters(log, context.metrics, context.health_check_log) {
+        for cluster in log_clusters(log, metrics, health_check_log) {
             add_cluster_or_report(&cluster, resources, problems);
         }
     }
     if let Some(tracing) = &ir.tracing {
-        let cluster = collector_cluster(tracing, context.metrics, context.health_check_log);
+        let cluster = collector_cluster(tracing, metrics, health_check_log);
         add_cluster_or_report(&cluster, resources, problems);
     }
 
@@ -65,6 +61,11 @@ pub(super) fn add_global(
         }
         resources.optional_secret(envoy_client_certificate.as_ref().and_then(secrets::certificate));
     }
+}
+
+/// Whether a TCP listener has no routes, and so forwards to the empty cluster.
+pub(super) fn needs_empty_cluster(ir: &Xds) -> bool {
+    ir.tcp.iter().any(|listener| listener.routes.is_empty())
 }
 
 /// Adds the cluster of the fleet's own proxies.

@@ -8,6 +8,7 @@ mod filter_hash;
 #[doc(hidden)]
 pub mod filter_slots;
 mod global;
+mod hostname_index;
 mod http_filters;
 mod listener;
 pub mod message;
@@ -28,7 +29,7 @@ mod wire;
 pub use cluster::dns::{dns_names, without_dns_wait};
 pub use cluster::empty::NAME as EMPTY_CLUSTER;
 pub use cluster::external_service::service_cluster;
-pub use extension_hooks::{FAILED_CLOSED, FAILED_OPEN, HookResults, ValidationCache, hook_response_error, objects_in};
+pub use extension_hooks::{FAILED_CLOSED, FAILED_OPEN, HookResults, hook_response_error, objects_in};
 pub use filter_hash::{with_plain_names, without_hashes};
 pub use http_filters::compression::compressor_library;
 pub use http_filters::http_filter_effects;
@@ -50,7 +51,9 @@ pub use telemetry::request_log;
 pub use telemetry::request_log::MISDIRECTED_ROUTE;
 #[doc(hidden)]
 pub use tls::downstream::requires_client_certificate;
-pub use translate::{DraftXds, TranslatedXds, translate};
+pub use translate::{DraftXds, TranslatedXds, ValidationCache, translate};
+#[doc(hidden)]
+pub use wire::kept_names;
 pub use wire::owners::can_be_rebuilt;
 pub use wire::reader::{MetadataAccess, MetadataReader};
 pub use wire::{WireCache, WireXds};

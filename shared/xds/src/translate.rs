@@ -1,35 +1,36 @@
 //! Translates one fleet's IR to its xDS table incrementally: only what changed is rebuilt.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, LazyLock};
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::extension_server::HookResponses;
-use gateway_ir::listener::http::HttpListener;
 use gateway_ir::patch::PatchResult;
-use gateway_ir::route::http::HttpRoute;
 use gateway_ir::xds::Xds;
 use rustc_hash::FxHashMap;
 
-use super::extension_hooks::{self, HookResults, ValidationCache};
-use super::filter_hash::{ListenerAdditions, add_filter_hashes};
+use super::extension_hooks::{self, HookResults, ValidatedResponses};
+use super::filter_hash::{FilterHashCache, ListenerAdditions, add_filter_hashes};
 use super::global::add_global;
-use super::listener::sockets::{PortKey, PortListeners, build_port_listeners, listeners_by_port};
-use super::listener::source::ChainListener;
+use super::listener::sockets::listeners_by_port;
 use super::message::encode::{encode, put_field};
+use super::message::pb::hcm::HttpFilter;
 use super::options::XdsBuildOptions;
+use super::patches::PatchCache;
 use super::problem::XdsProblem;
 use super::route::misdirected;
-use super::table::cache::{BuiltResources, FleetWideSettings, ListenerState, PortState, RouteConfig, XdsBuildCache};
+use super::table::cache::{BuiltResources, FleetWideSettings, ListenerState, RouteConfig, XdsBuildCache};
 use super::table::changes::ContributionChanges;
-use super::table::listeners::{ListenerUpdate, update_listeners};
+use super::table::layer4::update_layer4;
+use super::table::listeners::{ListenerUpdate, UpdatedListener, update_listeners, updated_listeners};
+use super::table::ports::{PortInputs, update_ports};
 use super::table::resources::ResourceCollector;
 use super::table::route_configuration::{config_head, config_tail};
 use super::table::shared_clusters::{has_cached_route_to, update_shared_clusters};
 use super::table::virtual_hosts::VIRTUAL_HOSTS;
 use super::table::{Resource, ResourceType, XdsResources};
 use super::telemetry::log_cluster;
-use super::{patches, unused_endpoints};
+use super::unused_endpoints;
 
 /// The translation of an IR, before extension server hooks and patches.
 #[derive(Clone, Debug, Default)]
@@ -37,8 +38,17 @@ pub struct DraftXds {
     ir: Arc<Xds>,
     table: XdsResources,
     problems: Vec<XdsProblem>,
-    /// The route configurations whose connection managers reject a malformed Host.
-    strict_route_configs: BTreeSet<Arc<str>>,
+    /// The filters that connection managers get last.
+    host_checks: ListenerAdditions,
+}
+
+/// What [`DraftXds::finish`] keeps from one draft of a fleet to the next. An empty one gives the same result, only
+/// slower.
+#[derive(Clone, Debug, Default)]
+pub struct ValidationCache {
+    responses: ValidatedResponses,
+    patches: PatchCache,
+    filter_hashes: FilterHashCache,
 }
 
 /// What a fleet is served.
@@ -70,35 +80,44 @@ pub fn translate(
         return Err(faults);
     }
 
+    let previous_ir = Arc::clone(&cache.ir);
     let ports = listeners_by_port(ir);
-    let fleet_settings = FleetWideSettings::from_ir(ir);
-    let same_fleet = cache.fleet_settings == fleet_settings;
+    let same_route_inputs = cache.fleet_settings.has_same_route_inputs(ir);
+    let same_chain_inputs = cache.fleet_settings.has_same_chain_inputs(ir);
     let mut changes = ContributionChanges::default();
 
     let added_or_removed = update_shared_clusters(ir, cache, &mut changes);
-    let same_route_inputs =
-        cache.fleet_settings.has_same_route_inputs(ir) && !has_cached_route_to(&added_or_removed, ir, cache);
-    let updates = update_listeners(ir, &ports, options, same_route_inputs, cache, &mut changes);
+    let keeps_fragments = same_route_inputs && !has_cached_route_to(&added_or_removed, ir, cache);
+    let updates = update_listeners(ir, &ports, options, keeps_fragments, cache, &mut changes);
     update_route_configs(&updates, cache, &mut changes);
-    update_ports(ir, &ports, options, same_fleet, &updates, cache, &mut changes);
-    if !same_fleet {
+    let port_inputs = PortInputs {
+        ports: &ports,
+        previous_ports: &listeners_by_port(&previous_ir),
+        updates: &updates,
+        same_chain_inputs,
+        same_service_inputs: cache.fleet_settings.has_same_service_inputs(ir),
+    };
+    update_ports(ir, options, &port_inputs, cache, &mut changes);
+    update_layer4(ir, options, same_route_inputs && same_chain_inputs, cache, &mut changes);
+
+    let fleet_settings = FleetWideSettings::from_ir(ir);
+    if cache.fleet_settings != fleet_settings {
         update_global(ir, options, cache, &mut changes);
         cache.fleet_settings = fleet_settings;
     }
     changes.apply(cache);
 
-    let strict_listeners = cache.listeners.iter().filter(|state| state.guards.rejects_malformed);
     Ok(DraftXds {
         ir: Arc::clone(ir),
         table: cache.registry.table().clone(),
         problems: problems(cache),
-        strict_route_configs: strict_listeners.map(|state| Arc::clone(&state.route_config)).collect(),
+        host_checks: host_check_filters(&cache.listeners),
     })
 }
 
 impl DraftXds {
-    /// Applies extension server hooks, using the `responses` received so far, and patches. `validation_cache` caches the validation
-    /// of these answers; the result doesn't depend on it.
+    /// Applies extension server hooks, using the `responses` received so far, and patches. The result doesn't depend on
+    /// `validation_cache`.
     pub fn finish(
         &self,
         options: &XdsBuildOptions,
@@ -109,22 +128,26 @@ impl DraftXds {
             ir,
             table,
             problems,
-            strict_route_configs,
+            host_checks,
         } = self;
+        let ValidationCache {
+            responses: validated,
+            patches,
+            filter_hashes,
+        } = validation_cache;
         let mut table = table.clone();
 
         let mut patched = Vec::new();
-        let apply_patches = |table: &mut XdsResources| patched = patches::apply(&ir.envoy_patch_policies, table);
-        let mut hook_results =
-            extension_hooks::apply(ir, options, responses, validation_cache, &mut table, apply_patches);
+        let apply_patches = |table: &mut XdsResources| patched = patches.apply(&ir.envoy_patch_policies, table);
+        let mut hook_results = extension_hooks::apply(ir, options, responses, validated, &mut table, apply_patches);
         unused_endpoints::remove(ir, &self.table, &mut table);
 
-        let mut additions = host_check_filters(ir, strict_route_configs);
+        let mut additions = host_checks.clone();
         if options.request_log {
             let cluster = log_cluster::add(options, &mut table);
             additions.add_request_log(options.is_envoy_outdated, cluster, log_cluster::flush_interval(&table));
         }
-        add_filter_hashes(&mut table, &additions);
+        add_filter_hashes(&mut table, additions, filter_hashes);
 
         let mut problems = problems.clone();
         problems.append(&mut hook_results.problems);
@@ -138,28 +161,28 @@ impl DraftXds {
 }
 
 /// The filters that return 421 for misdirected requests, and for requests with a malformed Host.
-fn host_check_filters(ir: &Xds, strict_route_configs: &BTreeSet<Arc<str>>) -> ListenerAdditions {
-    let mut additions = ListenerAdditions::default();
-    for port in listeners_by_port(ir).values() {
-        for listener in &port.http {
-            if let Some(filter) = misdirected::filter(listener, &port.http) {
-                additions.first_filters.insert(listener.core.name.clone(), filter);
-            }
-        }
-    }
+fn host_check_filters(listeners: &[ListenerState]) -> ListenerAdditions {
+    static MALFORMED_HOST: LazyLock<Arc<HttpFilter>> = LazyLock::new(|| Arc::new(misdirected::malformed_host_filter()));
 
-    // This filter comes last, so that an earlier one can answer health checks with an unusual Host.
-    for name in strict_route_configs {
-        additions
-            .last_filters
-            .insert(name.to_string(), misdirected::malformed_host_filter());
+    let mut additions = ListenerAdditions::default();
+    for state in listeners {
+        if let Some(filter) = &state.misdirected_filter {
+            additions
+                .first_filters
+                .insert(Arc::clone(&state.name), Arc::clone(filter));
+        }
+        // This filter comes last, so that an earlier one can answer health checks with an unusual Host.
+        if state.guards.rejects_malformed {
+            let route_config = Arc::clone(&state.route_config);
+            additions.last_filters.insert(route_config, Arc::clone(&MALFORMED_HOST));
+        }
     }
     additions
 }
 
 /// Checks that HTTP listener names are set and unique: they identify listeners in Envoy, in statuses and in the cache.
 fn listener_name_errors(ir: &Xds) -> Vec<Diagnostic> {
-    let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut seen: FxHashMap<&str, usize> = FxHashMap::default();
     let mut faults = Vec::new();
     for (index, listener) in ir.http.iter().enumerate() {
         let name = listener.core.name.as_str();
@@ -179,57 +202,40 @@ fn listener_name_errors(ir: &Xds) -> Vec<Diagnostic> {
     faults
 }
 
-/// An HTTP listener, with how it changed in this run.
-#[derive(Clone, Copy)]
-struct UpdatedListener<'a> {
-    state: &'a ListenerState,
-    update: &'a ListenerUpdate,
-}
-
-/// Pairs each listener's state with its update. Both are in the IR's order.
-fn updated_listeners<'a>(
-    states: &'a [ListenerState],
-    updates: &'a [ListenerUpdate],
-) -> impl Iterator<Item = UpdatedListener<'a>> {
-    states
-        .iter()
-        .zip(updates)
-        .map(|(state, update)| UpdatedListener { state, update })
-}
-
 /// Rebuilds the route configurations in which something changed.
 fn update_route_configs(updates: &[ListenerUpdate], cache: &mut XdsBuildCache, changes: &mut ContributionChanges) {
-    let mut members_by_config: BTreeMap<Arc<str>, Vec<UpdatedListener<'_>>> = BTreeMap::new();
-    for listener in updated_listeners(&cache.listeners, updates) {
-        let name = Arc::clone(&listener.state.route_config);
-        members_by_config.entry(name).or_default().push(listener);
-    }
+    // The sort is stable, so the members of each configuration stay in the IR's order.
+    let mut listeners: Vec<UpdatedListener<'_>> = updated_listeners(&cache.listeners, updates).collect();
+    listeners.sort_by(|a, b| a.state.route_config.cmp(&b.state.route_config));
 
-    let mut old_configs = std::mem::take(&mut cache.route_configs);
-    for (name, members) in members_by_config {
-        let member_names: Vec<String> = members
-            .iter()
-            .map(|member| member.state.header.core.name.clone())
-            .collect();
+    for members in listeners.chunk_by(|a, b| a.state.route_config == b.state.route_config) {
+        let Some(first) = members.first() else { continue };
+        let name = &first.state.route_config;
+        let member_names = members.iter().map(|member| &member.state.name);
         let hosts_changed = members.iter().any(|member| member.update.hosts_changed);
-        if let Some(previous) = old_configs.remove(&name) {
-            if previous.members == member_names && !hosts_changed {
-                cache.route_configs.insert(name, previous);
+        if let Some(previous) = cache.route_configs.get(name) {
+            if !hosts_changed && previous.members.iter().eq(member_names.clone()) {
                 continue;
             }
-            changes.removed.push((ResourceType::Route, previous.resource));
+            changes
+                .removed
+                .push((ResourceType::Route, Arc::clone(&previous.resource)));
         }
 
-        let resource = Arc::new(Resource::new(Arc::clone(&name), encode_route_config(&name, &members)));
+        let resource = Arc::new(Resource::new(Arc::clone(name), encode_route_config(name, members)));
         changes.added.push((ResourceType::Route, Arc::clone(&resource)));
         let config = RouteConfig {
-            members: member_names,
+            members: member_names.cloned().collect(),
             resource,
         };
-        cache.route_configs.insert(name, config);
+        cache.route_configs.insert(Arc::clone(name), config);
     }
 
-    for deleted in old_configs.into_values() {
+    let is_deleted = |name: &Arc<str>, _: &mut RouteConfig| {
+        let member = listeners.binary_search_by(|listener| listener.state.route_config.cmp(name));
+        member.is_err()
+    };
+    for (_, deleted) in cache.route_configs.extract_if(.., is_deleted) {
         changes.removed.push((ResourceType::Route, deleted.resource));
     }
 }
@@ -242,7 +248,11 @@ fn encode_route_config(name: &str, members: &[UpdatedListener<'_>]) -> Vec<u8> {
 
     for UpdatedListener { state, update: _ } in members {
         state.hosts.append_to(&mut body);
-        let misdirected_domains = state.hosts.unserved_domains(&state.misdirected);
+        let Some(hostnames) = &state.port_hostnames else {
+            continue;
+        };
+        let other_hostnames = misdirected::misdirected_hostnames(&state.header, hostnames);
+        let misdirected_domains = state.hosts.unserved_domains(other_hostnames);
         if !misdirected_domains.is_empty() {
             let host = misdirected::host(&state.header, misdirected_domains);
             put_field(&mut body, VIRTUAL_HOSTS, &encode(&host));
@@ -262,92 +272,15 @@ fn encode_route_config(name: &str, members: &[UpdatedListener<'_>]) -> Vec<u8> {
 
 /// The domains that get 421 in the route configuration of `members`. Envoy rejects a domain that occurs twice.
 fn guarded_domains(members: &[UpdatedListener<'_>]) -> Vec<String> {
-    let mut domains: BTreeSet<&String> = members.iter().flat_map(|member| &member.state.guards.domains).collect();
-    for member in members {
-        domains.retain(|domain| !member.state.hosts.has_domain(domain));
-    }
-    domains.into_iter().cloned().collect()
-}
-
-/// The HTTP listeners of this run, by name.
-type ListenersByName<'a> = FxHashMap<&'a str, UpdatedListener<'a>>;
-
-/// Makes Envoy's listeners on ports where something changed.
-fn update_ports(
-    ir: &Xds,
-    ports: &BTreeMap<PortKey<'_>, PortListeners<'_>>,
-    options: &XdsBuildOptions,
-    same_fleet: bool,
-    updates: &[ListenerUpdate],
-    cache: &mut XdsBuildCache,
-    changes: &mut ContributionChanges,
-) {
-    let listeners: ListenersByName<'_> = updated_listeners(&cache.listeners, updates)
-        .map(|listener| (listener.state.header.core.name.as_str(), listener))
-        .collect();
-
-    let mut old_ports = std::mem::take(&mut cache.ports);
-    for ((address, number), port) in ports {
-        let key = ((*address).to_owned(), *number);
-        let members: Vec<String> = port.http.iter().map(|listener| listener.core.name.clone()).collect();
-        let same_inputs = same_fleet && members.iter().all(|name| has_same_chain(name, &listeners));
-        let state = match old_ports.remove(&key) {
-            Some(previous) if same_inputs && previous.members == members => previous,
-            previous => {
-                let built = build_port(port, ir, options, &listeners);
-                let old_resources = previous.map(|previous| previous.built).unwrap_or_default();
-                changes.replace(old_resources, &built);
-                PortState { members, built }
-            }
-        };
-        cache.ports.insert(key, state);
-    }
-
-    for deleted in old_ports.into_values() {
-        changes.removed.extend(deleted.built.contributions);
-    }
-}
-
-/// Whether the filter chain of the HTTP listener `name` is that of the previous run.
-fn has_same_chain(name: &str, listeners: &ListenersByName<'_>) -> bool {
-    listeners
-        .get(name)
-        .is_some_and(|listener| !listener.update.chain_changed)
-}
-
-/// Builds Envoy's listeners on one port.
-fn build_port(
-    port: &PortListeners<'_>,
-    ir: &Xds,
-    options: &XdsBuildOptions,
-    listeners: &ListenersByName<'_>,
-) -> BuiltResources {
-    let route_guard = |listener: &HttpListener| listeners.get(listener.core.name.as_str())?.state.route_guard;
-    let chain_listener = |listener| ChainListener {
-        listener,
-        routes: routes_with_filters(listener, listeners),
-        route_guard: route_guard(listener),
-    };
-    let mut problems = Vec::new();
-    let contributions = build_port_listeners(port, ir, options, chain_listener, &mut problems);
-    BuiltResources {
-        contributions,
-        problems,
-    }
-}
-
-/// The routes of `listener` that its connection manager depends on.
-fn routes_with_filters<'a>(listener: &'a HttpListener, listeners: &ListenersByName<'_>) -> Vec<&'a HttpRoute> {
-    let Some(updated) = listeners.get(listener.core.name.as_str()) else {
+    let guarded = members.iter().flat_map(|member| &member.state.guards.domains);
+    let mut domains: BTreeSet<&str> = guarded.map(String::as_str).collect();
+    if domains.is_empty() {
         return Vec::new();
-    };
-    let mut routes = Vec::new();
-    for (slot, route) in updated.state.slots.iter().zip(listener.routes.iter()) {
-        if slot.fragment.needs_http_filters {
-            routes.push(route.as_ref());
-        }
     }
-    routes
+    for served in members.iter().flat_map(|member| member.state.hosts.domains()) {
+        domains.remove(served);
+    }
+    domains.into_iter().map(str::to_owned).collect()
 }
 
 /// Rebuilds the fleet-wide resources.
@@ -361,7 +294,7 @@ fn update_global(ir: &Xds, options: &XdsBuildOptions, cache: &mut XdsBuildCache,
     cache.global = built;
 }
 
-/// All problems: those of ports, listeners, shared clusters and fleet-wide resources, in that order.
+/// All problems: those of ports, HTTP listeners and the other resources, in that order.
 fn problems(cache: &XdsBuildCache) -> Vec<XdsProblem> {
     let mut problems = Vec::new();
     for port in cache.ports.values() {
@@ -371,10 +304,9 @@ fn problems(cache: &XdsBuildCache) -> Vec<XdsProblem> {
         problems.extend_from_slice(&listener.secrets.problems);
         problems.extend_from_slice(&listener.problems);
     }
-    for shared in cache.shared_clusters.values() {
-        problems.extend_from_slice(&shared.built.problems);
+    for built in cache.other_resources() {
+        problems.extend_from_slice(&built.problems);
     }
-    problems.extend_from_slice(&cache.global.problems);
     problems
 }
 

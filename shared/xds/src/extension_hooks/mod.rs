@@ -20,7 +20,8 @@ use gateway_ir::xds::Xds;
 pub use objects::objects_in;
 pub use responses::hook_response_error;
 use runner::HookRunner;
-pub use runner::{FAILED_CLOSED, FAILED_OPEN, HookResults, ValidationCache};
+pub(super) use runner::ValidatedResponses;
+pub use runner::{FAILED_CLOSED, FAILED_OPEN, HookResults};
 
 use super::options::XdsBuildOptions;
 use super::table::XdsResources;
@@ -30,7 +31,7 @@ pub(super) fn apply(
     ir: &Xds,
     options: &XdsBuildOptions,
     responses: &HookResponses,
-    cache: &mut ValidationCache,
+    cache: &mut ValidatedResponses,
     table: &mut XdsResources,
     patch: impl FnOnce(&mut XdsResources),
 ) -> HookResults {

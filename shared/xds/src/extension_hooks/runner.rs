@@ -25,7 +25,7 @@ type ValidationResult = Result<HookChange, Arc<str>>;
 
 /// A cache of validation results, so that each response is validated once.
 #[derive(Clone, Debug, Default)]
-pub struct ValidationCache(FxHashMap<HookRequestId, (Arc<HookResponse>, ValidationResult)>);
+pub(crate) struct ValidatedResponses(FxHashMap<HookRequestId, (Arc<HookResponse>, ValidationResult)>);
 
 /// The result of running the hooks for a fleet.
 #[derive(Clone, Debug, Default)]
@@ -61,8 +61,8 @@ pub(super) enum HookError {
 pub(super) struct HookRunner<'a> {
     servers: &'a [ExtensionServer],
     responses: &'a HookResponses,
-    previous_cache: ValidationCache,
-    cache: ValidationCache,
+    previous_cache: ValidatedResponses,
+    cache: ValidatedResponses,
     results: HookResults,
 }
 
@@ -70,13 +70,13 @@ impl<'a> HookRunner<'a> {
     pub(super) fn new(
         servers: &'a [ExtensionServer],
         responses: &'a HookResponses,
-        previous_cache: ValidationCache,
+        previous_cache: ValidatedResponses,
     ) -> Self {
         Self {
             servers,
             responses,
             previous_cache,
-            cache: ValidationCache::default(),
+            cache: ValidatedResponses::default(),
             results: HookResults::default(),
         }
     }
@@ -128,6 +128,7 @@ impl<'a> HookRunner<'a> {
             request: request.into(),
         };
         let id = hook_request.id();
+        let is_new = !self.results.questions.contains_key(&id);
         let recorded = self
             .results
             .questions
@@ -136,7 +137,7 @@ impl<'a> HookRunner<'a> {
         let hook_request = Arc::clone(recorded);
 
         let Some(response) = self.responses.get(&id) else {
-            if !self.results.open.contains(&hook_request) {
+            if is_new {
                 self.results.open.push(hook_request);
             }
             return Err(HookError::Pending);
@@ -205,7 +206,7 @@ impl<'a> HookRunner<'a> {
         });
     }
 
-    pub(super) fn finish(self) -> (HookResults, ValidationCache) {
+    pub(super) fn finish(self) -> (HookResults, ValidatedResponses) {
         (self.results, self.cache)
     }
 }

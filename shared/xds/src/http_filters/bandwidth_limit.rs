@@ -28,8 +28,7 @@ pub(super) const KIND: HttpFilterKind = HttpFilterKind {
 pub(super) const BEFORE_EXTENSIONS: HttpFilterKind = HttpFilterKind::new(RESPONSE, chain_before_extensions);
 
 fn chain_before_extensions(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let limits_responses = limits(chained).any(|limit| limit.response.is_some());
-    if limits_responses && has_extensions(source) {
+    if source.is_first(chained) && limits(source).any(|limit| limit.response.is_some()) && has_extensions(source) {
         return Ok(vec![disabled(RESPONSE)]);
     }
     Ok(Vec::new())
@@ -37,10 +36,13 @@ fn chain_before_extensions(source: &HcmSource<'_>, chained: &ChainListener<'_>) 
 
 fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let mut filters = Vec::new();
-    if limits(chained).any(|limit| limit.request.is_some()) {
+    if !source.is_first(chained) {
+        return Ok(filters);
+    }
+    if limits(source).any(|limit| limit.request.is_some()) {
         filters.push(disabled(REQUEST));
     }
-    if limits(chained).any(|limit| limit.response.is_some()) && !has_extensions(source) {
+    if limits(source).any(|limit| limit.response.is_some()) && !has_extensions(source) {
         filters.push(disabled(RESPONSE));
     }
     Ok(filters)
@@ -50,8 +52,8 @@ fn has_extensions(source: &HcmSource<'_>) -> bool {
     source.routes().any(|route| route.envoy_extensions.is_some())
 }
 
-fn limits<'a>(chained: &'a ChainListener<'_>) -> impl Iterator<Item = &'a BandwidthLimit> {
-    chained.routes.iter().filter_map(|route| limit(route))
+fn limits<'a>(source: &HcmSource<'a>) -> impl Iterator<Item = &'a BandwidthLimit> {
+    source.routes().filter_map(limit)
 }
 
 fn disabled(name: &str) -> HttpFilter {

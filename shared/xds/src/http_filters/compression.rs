@@ -48,8 +48,11 @@ fn chain_before_transcoder(source: &HcmSource<'_>, chained: &ChainListener<'_>) 
 
 /// The compressors of the routes that are `transcoded`, or of the others.
 fn filters(source: &HcmSource<'_>, chained: &ChainListener<'_>, transcoded: bool) -> Vec<HttpFilter> {
+    if !source.is_first(chained) {
+        return Vec::new();
+    }
     let mut used: Vec<&Compression> = Vec::new();
-    for route in &chained.routes {
+    for route in source.routes() {
         if route.grpc_json_transcoder.is_some() != transcoded {
             continue;
         }

@@ -1,6 +1,6 @@
 //! The HTTP filters of a connection manager and their per-route config, with the filter order in one table.
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use gateway_api::envoy_proxy::filter_order::FilterPosition;
 use gateway_ir::listener::http::HttpListener;
@@ -208,6 +208,21 @@ pub(super) fn needs_http_filters(route: &HttpRoute) -> bool {
         || route.traffic.as_deref().is_some_and(traffic_needs_filters)
         || route.is_dynamic_resolver()
         || http3::is_used(route)
+}
+
+/// Whether two versions of a route differ at most in their endpoints, in a way that no filter depends on.
+pub(super) fn need_same_filters(old: &HttpRoute, new: &HttpRoute) -> bool {
+    http3::is_used(old) == http3::is_used(new) && without_endpoints(old) == without_endpoints(new)
+}
+
+fn without_endpoints(route: &HttpRoute) -> HttpRoute {
+    let mut route = route.clone();
+    if let Some(destination) = &mut route.destination {
+        for setting in &mut Arc::make_mut(destination).settings {
+            setting.endpoints.clear();
+        }
+    }
+    route
 }
 
 /// Whether these traffic settings need HTTP filters.

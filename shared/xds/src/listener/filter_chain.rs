@@ -19,9 +19,8 @@ use crate::tls::downstream::{alpn, downstream_socket, quic_socket};
 /// The name of the connection manager's filter.
 const CONNECTION_MANAGER: &str = "envoy.filters.network.http_connection_manager";
 
-/// Adds the filter chain of an HTTP listener. A TLS listener gets its own chain; plaintext listeners on one port share
-/// the default chain, since their connections can't be distinguished.
-pub(super) fn add_http_chain(listener: &mut Listener, source: &HcmSource<'_>, quic: bool) -> Result<(), BuildError> {
+/// The filter chain of an HTTP listener, without its match.
+pub(super) fn http_chain(source: &HcmSource<'_>, quic: bool) -> Result<FilterChain, BuildError> {
     let http = source.listener;
     let manager = connection_manager(source, quic)?;
     let mut filters = Vec::with_capacity(2);
@@ -41,23 +40,28 @@ pub(super) fn add_http_chain(listener: &mut Listener, source: &HcmSource<'_>, qu
         ..FilterChain::default()
     };
 
+    if let Some(tls) = &http.tls {
+        let socket = if quic {
+            quic_socket(tls)
+        } else {
+            downstream_socket(tls, alpn(tls))
+        };
+        chain.transport_socket = Some(socket);
+    }
+    Ok(chain)
+}
+
+/// Adds the `chain` of `http`. A TLS listener gets its own chain; plaintext listeners on one port share the default
+/// chain, since their connections can't be distinguished.
+pub(super) fn add_http_chain(listener: &mut Listener, http: &HttpListener, chain: FilterChain) {
     match &http.tls {
-        Some(tls) => {
-            let socket = if quic {
-                quic_socket(tls)
-            } else {
-                downstream_socket(tls, alpn(tls))
-            };
-            chain.transport_socket = Some(socket);
-            add_chain_for_names(listener, chain, &http.hostnames, &tls.fingerprints);
-        }
+        Some(tls) => add_chain_for_names(listener, chain, &http.hostnames, &tls.fingerprints),
         None => listener.default_filter_chain = Some(chain),
     }
-    Ok(())
 }
 
 /// Route configurations are named like their filter chain: with TLS each listener has its own, without they share one.
-pub(super) fn route_config_name(listener: &HttpListener, options: &XdsBuildOptions) -> String {
+pub(crate) fn route_config_name(listener: &HttpListener, options: &XdsBuildOptions) -> String {
     if options.name_scheme_v2 && listener.tls.is_none() {
         format!("http-{}", listener.core.external_port)
     } else {

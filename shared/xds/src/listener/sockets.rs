@@ -8,14 +8,16 @@ use gateway_ir::listener::client_settings::ProxyProtocolSettings;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::listener::tcp::TcpListener;
 use gateway_ir::xds::Xds;
+use prost::Message as _;
+use rustc_hash::FxHashMap;
 
-use super::filter_chain::{add_http_chain, route_config_name};
+use super::filter_chain::{add_http_chain, http_chain, route_config_name};
 use super::source::{ChainListener, HcmSource};
-use super::tcp::{TcpContext, add_tcp_chains};
+use super::tcp::{TcpContext, add_empty_chain, add_tcp_chains};
 use super::{quic_listener, tcp_listener};
 use crate::cluster::control_plane::add_control_plane_clusters;
 use crate::cluster::proxy_protocol::expect_proxy_protocol;
-use crate::message::pb::listener::Listener;
+use crate::message::pb::listener::{FilterChain, Listener};
 use crate::options::XdsBuildOptions;
 use crate::problem::{BuildError, XdsProblem};
 use crate::table::ResourceType;
@@ -65,28 +67,63 @@ impl<'a> PortListeners<'a> {
     }
 
     /// The plaintext listeners. Their connections can't be distinguished, so they share one connection manager.
-    fn plaintext_listeners(&self) -> impl Iterator<Item = &'a HttpListener> {
+    pub(crate) fn plaintext_listeners(&self) -> impl Iterator<Item = &'a HttpListener> {
         self.http.iter().copied().filter(|listener| listener.tls.is_none())
     }
 
     /// The route configuration name of `listener`: its own with TLS, otherwise that of the port's first plaintext
     /// listener.
     pub(crate) fn route_config(&self, listener: &HttpListener, options: &XdsBuildOptions) -> String {
-        let named_after = match (&listener.tls, self.plaintext_listeners().next()) {
-            (None, Some(first)) => first,
-            _ => listener,
+        let named_after = match listener.tls {
+            Some(_) => listener,
+            None => self.plaintext_listeners().next().unwrap_or(listener),
         };
         route_config_name(named_after, options)
     }
 }
 
+/// The most bytes of a filter chain that are kept for the next version of its listener. A larger one is built again.
+pub(crate) const MAX_KEPT_CHAIN_BYTES: usize = 64 << 10;
+
+/// The filter chains of one connection manager.
+#[derive(Clone, Debug)]
+pub(crate) struct HttpChains {
+    tcp: FilterChain,
+    quic: Option<FilterChain>,
+}
+
+/// The chains of a port, each by the name of its first IR listener.
+pub(crate) type KeptChains = FxHashMap<String, HttpChains>;
+
+impl HttpChains {
+    /// The chains of `source` that are `kept`, or else new ones.
+    fn reuse_or_build(source: &HcmSource<'_>, kept: &mut KeptChains) -> Result<Self, BuildError> {
+        let name = &source.listener.core.name;
+        if let Some(chains) = kept.get(name) {
+            return Ok(chains.clone());
+        }
+        let tcp = http_chain(source, false)?;
+        let quic = if serves_http3(source.listener) {
+            Some(http_chain(source, true)?)
+        } else {
+            None
+        };
+        let chains = Self { tcp, quic };
+        if chains.tcp.encoded_len() <= MAX_KEPT_CHAIN_BYTES {
+            kept.insert(name.clone(), chains.clone());
+        }
+        Ok(chains)
+    }
+}
+
 /// Builds the Envoy listeners of one port. `chain_listener` returns the routes of an HTTP listener that its filter chain
-/// depends on.
+/// depends on. The chains in `kept` must still be valid, and new ones are added to it.
 pub(crate) fn build_port_listeners<'a>(
     port: &PortListeners<'a>,
     ir: &'a Xds,
     options: &'a XdsBuildOptions,
     chain_listener: impl Fn(&'a HttpListener) -> ChainListener<'a>,
+    kept: &mut KeptChains,
     problems: &mut Vec<XdsProblem>,
 ) -> Box<[Contribution]> {
     let mut envoy = match listeners_without_chains(port, ir, options) {
@@ -117,7 +154,7 @@ pub(crate) fn build_port_listeners<'a>(
             filter_order: &ir.filter_order,
             options,
         };
-        if let Err(invalid) = envoy.add_http(&source, ir, &mut resources) {
+        if let Err(invalid) = envoy.add_http(&source, ir, kept, &mut resources) {
             problems.push(invalid.into_problem(&listener.core.name));
         }
     }
@@ -142,13 +179,15 @@ impl EnvoyListeners {
         &mut self,
         source: &HcmSource<'_>,
         ir: &Xds,
+        kept: &mut KeptChains,
         resources: &mut ResourceCollector,
     ) -> Result<(), BuildError> {
-        add_http_chain(&mut self.tcp, source, false)?;
+        let chains = HttpChains::reuse_or_build(source, kept)?;
+        add_http_chain(&mut self.tcp, source.listener, chains.tcp);
         if let Some(quic) = &mut self.quic
-            && serves_http3(source.listener)
+            && let Some(chain) = chains.quic
         {
-            add_http_chain(quic, source, true)?;
+            add_http_chain(quic, source.listener, chain);
         }
         for chained in source.listeners {
             add_control_plane_clusters(&chained.routes, ir, source.options, resources)?;
@@ -158,11 +197,11 @@ impl EnvoyListeners {
 
     /// Adds the filter chains of TCP and TLS listeners.
     fn add_tcp(&mut self, listeners: &[&TcpListener], context: &TcpContext<'_>, problems: &mut Vec<XdsProblem>) {
-        // Listeners without routes come last: whether they need a chain depends on all the others.
-        let with_routes = listeners.iter().filter(|listener| !listener.routes.is_empty());
-        let without_routes = listeners.iter().filter(|listener| listener.routes.is_empty());
-        for listener in with_routes.chain(without_routes) {
+        for listener in listeners {
             add_tcp_chains(&mut self.tcp, listener, context, problems);
+        }
+        if let Some(without_routes) = listeners.iter().find(|listener| listener.routes.is_empty()) {
+            add_empty_chain(&mut self.tcp, without_routes, context, problems);
         }
     }
 

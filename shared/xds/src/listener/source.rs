@@ -25,6 +25,12 @@ pub(crate) struct HcmSource<'a> {
 }
 
 impl<'a> HcmSource<'a> {
+    /// Whether `chained` is its first listener. That one adds the filters that depend on the routes of all.
+    pub(crate) fn is_first(&self, chained: &ChainListener<'_>) -> bool {
+        let first = self.listeners.first();
+        first.is_some_and(|first| std::ptr::eq(first.listener, chained.listener))
+    }
+
     /// The routes of all its listeners that need HTTP filters.
     pub(crate) fn routes(&self) -> impl Iterator<Item = &'a HttpRoute> + Clone + use<'a> {
         self.listeners.iter().flat_map(|chained| &chained.routes).copied()

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use gateway_ir::destination::RouteDestination;
-use gateway_ir::listener::tcp::{TcpListener, TcpRoute};
+use gateway_ir::listener::tcp::{TcpListener, TcpRoute, Tls};
 use gateway_ir::security::authorization::Authorization;
 use gateway_ir::telemetry::access_log::AccessLog;
 use gateway_ir::telemetry::metrics::Metrics;
@@ -33,7 +33,7 @@ use crate::options::XdsBuildOptions;
 use crate::problem::{BuildError, XdsProblem};
 use crate::table::resources::ResourceCollector;
 use crate::telemetry::access_log::{AccessLogSite, access_logs};
-use crate::tls::downstream::{alpn, downstream_socket};
+use crate::tls::downstream::{alpn, downstream_socket, have_same_socket};
 use crate::tls::{sds, secrets};
 
 /// The upstream port for SNI-based dynamic forwarding: SNI carries no port, so the default for TLS is used.
@@ -62,9 +62,7 @@ impl<'a> TcpContext<'a> {
     }
 }
 
-/// Adds the filter chains of `source` to the shared Envoy listener. Envoy rejects a listener without chains, so a
-/// listener without routes gets a chain to an empty cluster. Envoy also rejects two chains with the same match, so that
-/// chain is left out if there already is a catch-all one.
+/// Adds the filter chains of the routes of `source` to the shared Envoy listener.
 pub(super) fn add_tcp_chains(
     listener: &mut Listener,
     source: &TcpListener,
@@ -76,9 +74,17 @@ pub(super) fn add_tcp_chains(
             problems.push(invalid.into_problem(&route.name));
         }
     }
+}
 
-    if source.routes.is_empty()
-        && !has_catch_all_chain(listener)
+/// Adds a chain to an empty cluster for `source`, which has no routes: Envoy rejects a listener without chains. Envoy
+/// also rejects two chains with the same match, so it is left out if there already is a catch-all one.
+pub(super) fn add_empty_chain(
+    listener: &mut Listener,
+    source: &TcpListener,
+    context: &TcpContext<'_>,
+    problems: &mut Vec<XdsProblem>,
+) {
+    if !has_catch_all_chain(listener)
         && let Err(invalid) = add_chain(listener, source, &route_to_empty_cluster(), context)
     {
         problems.push(invalid.into_problem(empty::NAME));
@@ -103,35 +109,88 @@ fn route_to_empty_cluster() -> TcpRoute {
     }
 }
 
-/// Adds the clusters and secrets of `source`.
+/// Whether Envoy's listener is the same with either version of a listener. Endpoints and secrets aren't part of it.
+pub(crate) fn have_same_chains(old: &TcpListener, new: &TcpListener) -> bool {
+    let TcpListener {
+        core,
+        tls,
+        tcp_keepalive,
+        proxy_protocol,
+        timeout,
+        connection,
+        routes,
+    } = old;
+    let mut pairs = routes.iter().zip(&new.routes);
+    *core == new.core
+        && have_same_socket(tls.as_ref(), new.tls.as_ref())
+        && *tcp_keepalive == new.tcp_keepalive
+        && *proxy_protocol == new.proxy_protocol
+        && *timeout == new.timeout
+        && *connection == new.connection
+        && routes.len() == new.routes.len()
+        && pairs.all(|(route, new_route)| have_same_chain(route, new_route))
+}
+
+/// Compares what [`add_chain`] reads. The other fields only affect the route's cluster.
+fn have_same_chain(old: &TcpRoute, new: &TcpRoute) -> bool {
+    let TcpRoute {
+        name,
+        stat_name,
+        tls,
+        destination,
+        tcp_keepalive: _,
+        load_balancer,
+        timeout: _,
+        circuit_breaker: _,
+        health_check: _,
+        proxy_protocol: _,
+        metadata: _,
+        backend_connection: _,
+        preconnect: _,
+        dns,
+        authorization,
+    } = old;
+    let has_same_tls = match (tls, &new.tls) {
+        (Some(Tls { inspector, terminate }), Some(new_tls)) => {
+            *inspector == new_tls.inspector && have_same_socket(terminate.as_ref(), new_tls.terminate.as_ref())
+        }
+        (None, None) => true,
+        (Some(_), None) | (None, Some(_)) => false,
+    };
+    has_same_tls
+        && *name == new.name
+        && *stat_name == new.stat_name
+        && destination.as_deref().map(single_cluster_name) == new.destination.as_deref().map(single_cluster_name)
+        && old.is_dynamic_resolver() == new.is_dynamic_resolver()
+        && *load_balancer == new.load_balancer
+        && *dns == new.dns
+        && *authorization == new.authorization
+}
+
+/// Adds the clusters and secrets of `route`.
 pub(crate) fn add_tcp_resources(
-    source: &TcpListener,
+    route: &TcpRoute,
     context: &TcpContext<'_>,
     resources: &mut ResourceCollector,
     problems: &mut Vec<XdsProblem>,
 ) {
-    if source.routes.is_empty() {
-        resources.cluster(&empty::cluster(empty::NAME));
+    let Some(destination) = route.destination.as_deref() else {
+        return;
+    };
+    if needs_own_cluster(destination)
+        && let Err(invalid) = add_cluster(&cluster_source(route, destination, context), resources)
+    {
+        problems.push(invalid.into_problem(&route.name));
     }
-    for route in &source.routes {
-        let Some(destination) = route.destination.as_deref() else {
-            continue;
-        };
-        if needs_own_cluster(destination)
-            && let Err(invalid) = add_cluster(&cluster_source(route, destination, context), resources)
-        {
-            problems.push(invalid.into_problem(&route.name));
-        }
 
-        let Some(terminating) = route.tls.as_ref().and_then(|tls| tls.terminate.as_ref()) else {
-            continue;
-        };
-        add_terminating_secrets(terminating, resources);
-        for url in sds::servers(&terminating.certificates, terminating.ca_certificate.as_ref()) {
-            match sds::server_cluster(&url) {
-                Ok(cluster) => resources.cluster(&cluster),
-                Err(invalid) => problems.push(invalid.into_problem(&route.name)),
-            }
+    let Some(terminating) = route.tls.as_ref().and_then(|tls| tls.terminate.as_ref()) else {
+        return;
+    };
+    add_terminating_secrets(terminating, resources);
+    for url in sds::servers(&terminating.certificates, terminating.ca_certificate.as_ref()) {
+        match sds::server_cluster(&url) {
+            Ok(cluster) => resources.cluster(&cluster),
+            Err(invalid) => problems.push(invalid.into_problem(&route.name)),
         }
     }
 }

@@ -4,10 +4,11 @@
 //! would therefore serve the Host of a more specific listener, and spellings of a Host that Envoy treats as another name
 //! and a backend doesn't. Such requests get 421. The names are in a virtual host, so changing them drains no listener.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 
+use gateway_api::raw_object::RawId;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::listener::tcp::TcpListener;
 use gateway_ir::protection::UnreadyListener;
@@ -15,6 +16,8 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::SecurityFeatures;
 use regex::Regex;
 use rustc_hash::FxHashMap;
+
+use crate::hostname_index::HostnameIndex;
 
 /// A host name or address with an optional port. Envoy also accepts `admin.example.com:1:2`, and selects another virtual
 /// host for it.
@@ -36,17 +39,108 @@ pub(crate) struct HostGuards {
     pub(crate) rejects_malformed: bool,
 }
 
-/// Everything on the port of a listener, including itself.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct PortNeighbors<'a> {
-    pub(crate) http: &'a [&'a HttpListener],
-    pub(crate) tcp: &'a [&'a TcpListener],
-    /// Those of all ports.
-    pub(crate) unready: &'a [UnreadyListener],
+/// The hostnames of the protected listeners that aren't ready, each with its external port.
+pub(crate) type UnreadyHostnames<'a> = HostnameIndex<'a, u32>;
+
+/// Indexes the `unready` listeners of all ports.
+pub(crate) fn unready_hostnames(unready: &[UnreadyListener]) -> UnreadyHostnames<'_> {
+    let protected = unready.iter().filter(|listener| listener.is_protected);
+    let entries = protected.map(|listener| (listener.hostname.as_str(), listener.external_port));
+    HostnameIndex::new(entries.collect())
 }
 
-/// The guards of `listener`.
-pub(crate) fn host_guards(listener: &HttpListener, port: PortNeighbors<'_>) -> HostGuards {
+/// Everything on one port. What its listeners need to know about each other is found once, for all of them.
+pub(crate) struct PortNeighbors<'a> {
+    http: &'a [&'a HttpListener],
+    hostnames: HostnameIndex<'a, &'a HttpListener>,
+    /// The server names of its TLSRoutes.
+    server_names: HostnameIndex<'a, ()>,
+    has_tcp_routes: bool,
+    unready: &'a UnreadyHostnames<'a>,
+    /// The policies that protect any of its listeners.
+    policies: BTreeSet<&'a RawId>,
+    /// The results of the methods with these names.
+    accept_clients_alike: OnceCell<bool>,
+    protection_samples: OnceCell<Vec<&'a HttpRoute>>,
+}
+
+impl<'a> PortNeighbors<'a> {
+    pub(crate) fn new(
+        http: &'a [&'a HttpListener],
+        tcp: &'a [&'a TcpListener],
+        unready: &'a UnreadyHostnames<'a>,
+    ) -> Self {
+        let mut hostnames = Vec::with_capacity(http.len());
+        let mut policies = BTreeSet::new();
+        for &listener in http {
+            hostnames.extend(listener.hostnames.iter().map(|name| (name.as_str(), listener)));
+            policies.extend(&listener.protecting_policies);
+        }
+
+        let mut server_names = Vec::new();
+        for route in tcp.iter().flat_map(|listener| &listener.routes) {
+            if let Some(inspector) = route.tls.as_ref().and_then(|tls| tls.inspector.as_ref()) {
+                server_names.extend(inspector.snis.iter().map(|name| (name.as_str(), ())));
+            }
+        }
+
+        Self {
+            http,
+            hostnames: HostnameIndex::new(hostnames),
+            server_names: HostnameIndex::new(server_names),
+            has_tcp_routes: tcp.iter().any(|listener| !listener.routes.is_empty()),
+            unready,
+            policies,
+            accept_clients_alike: OnceCell::new(),
+            protection_samples: OnceCell::new(),
+        }
+    }
+
+    fn routes(&self) -> impl Iterator<Item = &'a HttpRoute> + use<'a> {
+        let listeners = self.http.iter();
+        listeners.flat_map(|listener| listener.routes.iter().map(Arc::as_ref))
+    }
+
+    /// Whether all HTTP listeners accept the same TLS handshakes.
+    fn accept_clients_alike(&self) -> bool {
+        *self.accept_clients_alike.get_or_init(|| match self.http.split_first() {
+            Some((first, others)) => others.iter().all(|other| other.accepts_clients_like(first)),
+            None => true,
+        })
+    }
+
+    /// The first protected route with a hostname, and the first that is protected differently. A route that is protected
+    /// like all samples is protected like all such routes.
+    fn protection_samples(&self) -> &[&'a HttpRoute] {
+        self.protection_samples.get_or_init(|| {
+            let mut protected = self
+                .routes()
+                .filter(|route| route.is_protected() && &*route.hostname != "*");
+            let Some(first) = protected.next() else {
+                return Vec::new();
+            };
+            let comparer = Comparer::default();
+            match protected.find(|route| !comparer.are_protected_alike(first, route)) {
+                Some(other) => vec![first, other],
+                None => vec![first],
+            }
+        })
+    }
+
+    /// The hostnames below a wildcard of `listener` whose listeners are protected, and aren't ready.
+    fn protected_unready_hostnames(&self, listener: &HttpListener) -> Vec<&'a str> {
+        let mut names = Vec::new();
+        for (name, external_port) in self.unready.more_specific_than(listener) {
+            if external_port == listener.core.external_port {
+                names.push(name);
+            }
+        }
+        names
+    }
+}
+
+/// The guards of `listener`, which is one of those on `port`.
+pub(crate) fn host_guards(listener: &HttpListener, port: &PortNeighbors<'_>) -> HostGuards {
     let mut guards = HostGuards::default();
     if !listener.hostnames.iter().any(|name| name.starts_with('*')) {
         return guards;
@@ -65,8 +159,13 @@ pub(crate) fn host_guards(listener: &HttpListener, port: PortNeighbors<'_>) -> H
     }
 
     guards.rejects_malformed = has_protected_neighbor(listener, port);
-    for neighbor in port.http {
-        for route in neighbor.routes.iter() {
+    if wildcards.has_catch_all {
+        for route in port.routes() {
+            guards.guard_route(route, &wildcards);
+        }
+    } else {
+        // No route adds a domain, so it only matters whether any is protected differently.
+        for route in port.protection_samples() {
             guards.guard_route(route, &wildcards);
         }
     }
@@ -92,11 +191,12 @@ impl HostGuards {
 }
 
 /// Whether another listener of the port has, or may have, a protection that `listener` lacks.
-fn has_protected_neighbor(listener: &HttpListener, port: PortNeighbors<'_>) -> bool {
-    let differs = |other: &HttpListener| !other.accepts_clients_like(listener) || has_other_policies(other, listener);
-    port.http.iter().any(|other| differs(other))
-        || port.tcp.iter().any(|other| !other.routes.is_empty())
-        || protected_unready_hostnames(listener, port.unready).next().is_some()
+fn has_protected_neighbor(listener: &HttpListener, port: &PortNeighbors<'_>) -> bool {
+    let mut policies = port.policies.iter().copied();
+    port.has_tcp_routes
+        || policies.any(|policy| !listener.protecting_policies.contains(policy))
+        || !port.accept_clients_alike()
+        || !port.protected_unready_hostnames(listener).is_empty()
 }
 
 /// Compares the protection of routes. The routes of one SecurityPolicy share its settings, so each pair of policies is
@@ -132,6 +232,7 @@ struct WildcardRoutes<'a> {
     /// One of them, if all are protected alike.
     uniform: Option<&'a HttpRoute>,
     has_catch_all: bool,
+    has_protection: bool,
     comparer: Comparer,
 }
 
@@ -149,10 +250,12 @@ impl<'a> WildcardRoutes<'a> {
             _ => None,
         };
         let has_catch_all = routes.iter().any(|route| &*route.hostname == "*");
+        let has_protection = routes.iter().any(|route| route.is_protected());
         Self {
             routes,
             uniform,
             has_catch_all,
+            has_protection,
             comparer,
         }
     }
@@ -173,7 +276,7 @@ impl<'a> WildcardRoutes<'a> {
         if others.iter().any(|other| other.is_protected()) {
             return others.iter().all(|other| self.are_protected_like(other));
         }
-        !self.routes.iter().any(|route| route.is_protected())
+        !self.has_protection
     }
 
     /// Whether `others` have one hostname and the same matches and protections, as when the same Routes are attached to
@@ -203,51 +306,30 @@ fn have_same_matches(route: &HttpRoute, other: &HttpRoute) -> bool {
 
 /// The hostnames of the port's more specific listeners, except those that are protected like `listener`.
 fn hostnames_protected_differently<'a>(
-    listener: &'a HttpListener,
+    listener: &HttpListener,
     wildcards: &WildcardRoutes<'_>,
-    port: PortNeighbors<'a>,
+    port: &PortNeighbors<'a>,
 ) -> Vec<&'a str> {
-    let mut names: Vec<&str> = protected_unready_hostnames(listener, port.unready).collect();
-    for other in port.http {
-        for name in other.hostnames.iter().filter(|name| is_more_specific(name, listener)) {
-            let differs = match (&listener.tls, &other.tls) {
-                (Some(_), Some(_)) => !is_protected_alike(listener, wildcards, other),
-                // Plain listeners share their virtual hosts, so a wildcard only gets the hosts that have no route.
-                (None, None) => has_other_policies(other, listener),
-                (Some(_), None) | (None, Some(_)) => false,
-            };
-            if differs {
-                names.push(name);
-            }
+    let mut names = port.protected_unready_hostnames(listener);
+    for (name, other) in port.hostnames.more_specific_than(listener) {
+        let differs = match (&listener.tls, &other.tls) {
+            (Some(_), Some(_)) => !is_protected_alike(listener, wildcards, other),
+            // Plain listeners share their virtual hosts, so a wildcard only gets the hosts that have no route.
+            (None, None) => has_other_policies(other, listener),
+            (Some(_), None) | (None, Some(_)) => false,
+        };
+        if differs {
+            names.push(name);
         }
-    }
-    if listener.tls.is_none() {
-        return names;
     }
 
     // The backend of a TLSRoute may check its clients itself.
-    for route in port.tcp.iter().flat_map(|other| &other.routes) {
-        let Some(inspector) = route.tls.as_ref().and_then(|tls| tls.inspector.as_ref()) else {
-            continue;
-        };
-        for name in &inspector.snis {
-            if is_more_specific(name, listener) {
-                names.push(name);
-            }
+    if listener.tls.is_some() {
+        for (name, ()) in port.server_names.more_specific_than(listener) {
+            names.push(name);
         }
     }
     names
-}
-
-fn protected_unready_hostnames<'a>(
-    listener: &'a HttpListener,
-    unready: &'a [UnreadyListener],
-) -> impl Iterator<Item = &'a str> {
-    unready
-        .iter()
-        .filter(|other| other.is_protected && other.external_port == listener.core.external_port)
-        .map(|other| other.hostname.as_str())
-        .filter(|name| is_more_specific(name, listener))
 }
 
 fn is_protected_alike(listener: &HttpListener, wildcards: &WildcardRoutes<'_>, other: &HttpListener) -> bool {
@@ -267,9 +349,4 @@ fn has_other_policies(specific: &HttpListener, wide: &HttpListener) -> bool {
         .protecting_policies
         .iter()
         .any(|policy| !wide.protecting_policies.contains(policy))
-}
-
-/// Whether a wildcard of `listener` matches the narrower hostname `name`.
-fn is_more_specific(name: &str, listener: &HttpListener) -> bool {
-    listener.covers(name) && !listener.hostnames.iter().any(|hostname| hostname == name)
 }

@@ -7,6 +7,7 @@
 //! wildcard covers.
 
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 use gateway_ir::listener::http::HttpListener;
 
@@ -30,24 +31,24 @@ use crate::telemetry::request_log::MISDIRECTED_ROUTE;
 pub(crate) const FILTER: &str = "envoy.filters.http.misdirected";
 const MALFORMED_HOST_FILTER: &str = "envoy.filters.http.malformed_host";
 
+/// The hostnames of the TLS listeners on one port.
+pub(crate) type TlsHostnames = BTreeSet<String>;
+
+/// The hostnames of the TLS listeners among those of a `port`.
+pub(crate) fn tls_hostnames(port: &[&HttpListener]) -> TlsHostnames {
+    let with_tls = port.iter().filter(|listener| listener.tls.is_some());
+    with_tls.flat_map(|listener| &listener.hostnames).cloned().collect()
+}
+
 /// The hostnames of the port's other TLS listeners, if the certificates of `listener` overlap with theirs.
-fn overlapping_hostnames<'a>(listener: &HttpListener, port: &[&'a HttpListener]) -> BTreeSet<&'a String> {
-    if !listener.tls_overlaps {
-        return BTreeSet::new();
-    }
-    let others = port
-        .iter()
-        .filter(|other| other.tls.is_some() && other.core.name != listener.core.name);
-    others
-        .flat_map(|other| &other.hostnames)
-        .filter(|name| !listener.hostnames.contains(name))
-        .collect()
+fn overlapping_hostnames<'a>(listener: &'a HttpListener, port: &'a TlsHostnames) -> impl Iterator<Item = &'a String> {
+    port.iter()
+        .filter(|name| listener.tls_overlaps && !listener.hostnames.contains(name))
 }
 
 /// The names of other listeners for which `listener` can have no routes.
-pub(crate) fn misdirected_hostnames(listener: &HttpListener, port: &[&HttpListener]) -> Vec<String> {
+pub(crate) fn misdirected_hostnames(listener: &HttpListener, port: &TlsHostnames) -> Vec<String> {
     overlapping_hostnames(listener, port)
-        .into_iter()
         .filter(|name| !listener.covers(name))
         .cloned()
         .collect()
@@ -91,27 +92,29 @@ pub fn is_misdirected_host(host: &VirtualHost) -> bool {
 }
 
 /// The filter that answers misdirected HTTP/2 and HTTP/3 requests; `None` if `listener` can't get any.
-pub(crate) fn filter(listener: &HttpListener, port: &[&HttpListener]) -> Option<HttpFilter> {
-    let other_hostnames = overlapping_hostnames(listener, port);
-    if other_hostnames.is_empty() {
-        return None;
-    }
+pub(crate) fn filter(listener: &HttpListener, port: &TlsHostnames) -> Option<HttpFilter> {
+    static HAS_MISDIRECTED_ROUTE: LazyLock<Option<Predicate>> =
+        LazyLock::new(|| cel_predicate(&format!("xds.route_name == '{MISDIRECTED_ROUTE}'")).ok());
+    static SHARES_CONNECTIONS: LazyLock<Option<Predicate>> =
+        LazyLock::new(|| cel_predicate("request.protocol in ['HTTP/2', 'HTTP/3']").ok());
+
+    let mut other_hostnames = overlapping_hostnames(listener, port).peekable();
+    other_hostnames.peek()?;
 
     // The request was routed to the virtual host for other listeners' names, and its host isn't one of this listener.
-    let mut is_foreign = vec![cel_predicate(&format!("xds.route_name == '{MISDIRECTED_ROUTE}'")).ok()?];
+    let mut is_foreign = vec![HAS_MISDIRECTED_ROUTE.clone()?];
     if let Some(is_own_host) = host_is(listener.hostnames.iter()) {
         is_foreign.push(not(is_own_host));
     }
     let mut is_for_other_listener = vec![all_of(is_foreign)?];
 
     // Or its host belongs to another listener, although a wildcard of this listener matches it.
-    let covered_hostnames = other_hostnames.into_iter().filter(|name| listener.covers(name));
+    let covered_hostnames = other_hostnames.filter(|name| listener.covers(name));
     if let Some(is_covered) = host_is(covered_hostnames) {
         is_for_other_listener.push(is_covered);
     }
 
-    let shares_connections = cel_predicate("request.protocol in ['HTTP/2', 'HTTP/3']").ok()?;
-    let is_misdirected = all_of(vec![shares_connections, any_of(is_for_other_listener)?])?;
+    let is_misdirected = all_of(vec![SHARES_CONNECTIONS.clone()?, any_of(is_for_other_listener)?])?;
     Some(refusing_filter(FILTER, not(is_misdirected)))
 }
 
@@ -187,7 +190,7 @@ mod tests {
             tls: None,
             ..listener("c.example.com", false)
         };
-        let port = [&any, &exact, &apart, &plain];
+        let port = tls_hostnames(&[&any, &exact, &apart, &plain]);
         assert_eq!(
             misdirected_hostnames(&any, &port),
             [] as [&str; 0],

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use gateway_api::envoy_proxy::filter_order::FilterPosition;
 use gateway_ir::listener::ReadyListener;
 use gateway_ir::listener::http::HttpListener;
-use gateway_ir::listener::tcp::TcpListener;
+use gateway_ir::listener::tcp::TcpRoute;
 use gateway_ir::listener::udp::UdpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::telemetry::access_log::AccessLog;
@@ -21,16 +21,20 @@ use super::registry::ResourceRegistry;
 use super::resources::{Contribution, ResourceCollector};
 use super::slots::RouteSlot;
 use super::virtual_hosts::VirtualHosts;
+use crate::global::needs_empty_cluster;
 use crate::http_filters::route_guard::plan::RouteGuard;
+use crate::listener::sockets::KeptChains;
+use crate::message::pb::hcm::HttpFilter;
 use crate::problem::XdsProblem;
 use crate::route::action::SharedClusters;
 use crate::route::host_guards::HostGuards;
+use crate::route::misdirected::TlsHostnames;
 
 /// What is kept from one translation of a fleet to the next. An empty one gives the same result, only slower.
 #[derive(Clone, Debug, Default)]
 pub struct XdsBuildCache {
     pub(crate) registry: ResourceRegistry,
-    /// The previous IR, which has the sources of `shared_clusters`.
+    /// The previous IR, which has the sources of `shared_clusters` and `ports`.
     pub(crate) ir: Arc<Xds>,
     pub(crate) fleet_settings: FleetWideSettings,
     /// Names of clusters that routes share.
@@ -40,7 +44,23 @@ pub struct XdsBuildCache {
     pub(crate) listeners: Vec<ListenerState>,
     pub(crate) route_configs: BTreeMap<Arc<str>, RouteConfig>,
     pub(crate) ports: BTreeMap<(String, u32), PortState>,
+    /// TCP routes and UDP listeners in the IR's order.
+    pub(crate) tcp_routes: Vec<Layer4State<TcpRoute>>,
+    pub(crate) udp_listeners: Vec<Layer4State<UdpListener>>,
     pub(crate) global: BuiltResources,
+}
+
+impl XdsBuildCache {
+    /// The resources of shared clusters, TCP routes, UDP listeners and the whole fleet, in that order.
+    pub(crate) fn other_resources(&self) -> impl Iterator<Item = &BuiltResources> {
+        let shared_clusters = self.shared_clusters.values().map(|shared| &shared.built);
+        let tcp_routes = self.tcp_routes.iter().map(|route| &route.built);
+        let udp_listeners = self.udp_listeners.iter().map(|listener| &listener.built);
+        shared_clusters
+            .chain(tcp_routes)
+            .chain(udp_listeners)
+            .chain([&self.global])
+    }
 }
 
 /// Contributions, with the problems found while building them.
@@ -61,7 +81,7 @@ impl BuiltResources {
     }
 }
 
-/// The previous IR, without HTTP listeners and shared clusters.
+/// The previous IR, without listeners and shared clusters.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct FleetWideSettings {
     ready_listener: Option<ReadyListener>,
@@ -69,8 +89,7 @@ pub(crate) struct FleetWideSettings {
     tracing: Option<Tracing>,
     metrics: Option<Metrics>,
     health_check_log: Option<ProxyHealthCheckLog>,
-    tcp: Vec<TcpListener>,
-    udp: Vec<UdpListener>,
+    needs_empty_cluster: bool,
     filter_order: Vec<FilterPosition>,
     global_resources: Option<GlobalResources>,
 }
@@ -79,6 +98,20 @@ impl FleetWideSettings {
     /// Whether the fleet-wide settings that routes depend on are unchanged in `ir`.
     pub(crate) fn has_same_route_inputs(&self, ir: &Xds) -> bool {
         self.metrics == ir.metrics && self.health_check_log == ir.health_check_log
+    }
+
+    /// Likewise for filter chains and UDP listeners.
+    pub(crate) fn has_same_chain_inputs(&self, ir: &Xds) -> bool {
+        self.access_log == ir.access_log && self.tracing == ir.tracing && self.filter_order == ir.filter_order
+    }
+
+    /// Likewise for the clusters of the control plane's services.
+    pub(crate) fn has_same_service_inputs(&self, ir: &Xds) -> bool {
+        let without_proxies = |global: &Option<GlobalResources>| GlobalResources {
+            proxy_service_cluster: None,
+            ..global.clone().unwrap_or_default()
+        };
+        self.metrics == ir.metrics && without_proxies(&self.global_resources) == without_proxies(&ir.global_resources)
     }
 
     pub(crate) fn from_ir(ir: &Xds) -> Self {
@@ -90,8 +123,8 @@ impl FleetWideSettings {
             metrics,
             health_check_log,
             http: _,
-            tcp,
-            udp,
+            tcp: _,
+            udp: _,
             envoy_patch_policies: _,
             filter_order,
             global_resources,
@@ -105,8 +138,7 @@ impl FleetWideSettings {
             tracing: tracing.clone(),
             metrics: metrics.clone(),
             health_check_log: health_check_log.clone(),
-            tcp: tcp.clone(),
-            udp: udp.clone(),
+            needs_empty_cluster: needs_empty_cluster(ir),
             filter_order: filter_order.clone(),
             global_resources: global_resources.clone(),
         }
@@ -121,17 +153,34 @@ pub(crate) struct SharedCluster {
     pub(crate) built: BuiltResources,
 }
 
+/// A TCP route or a UDP listener, with its resources.
+#[derive(Clone, Debug)]
+pub(crate) struct Layer4State<S> {
+    /// A hash of its names. If two have the same, one of them is built again in each run.
+    pub(crate) key: u64,
+    pub(crate) source: Arc<S>,
+    pub(crate) built: BuiltResources,
+}
+
+/// What each route of a filter chain has to know about the others.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct ChainFeatures {
+    /// The geolocation headers, which routes remove from requests.
+    pub(crate) location_headers: Vec<&'static str>,
+    /// The compressors that have plain names.
+    pub(crate) compressors: Vec<Compression>,
+    /// The guard, if a route can be recomputed.
+    pub(crate) route_guard: Option<RouteGuard>,
+}
+
 /// One HTTP listener with its routes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ListenerState {
+    pub(crate) name: Arc<str>,
     /// The listener without its routes.
-    pub(crate) header: HttpListener,
-    /// The geolocation headers, which its routes remove from requests.
-    pub(crate) location_headers: Vec<&'static str>,
-    /// The compressors of its filter chain that have plain names.
-    pub(crate) compressors: Vec<Compression>,
-    /// The guard of its filter chain, if a route of that can be recomputed.
-    pub(crate) route_guard: Option<RouteGuard>,
+    pub(crate) header: Arc<HttpListener>,
+    /// Those of its filter chain.
+    pub(crate) features: ChainFeatures,
     /// Secrets of the listener itself.
     pub(crate) secrets: BuiltResources,
     /// Its routes, contiguous in memory, so that the next run finds the changed ones without visiting each slot.
@@ -140,8 +189,10 @@ pub(crate) struct ListenerState {
     /// The problems of all slots.
     pub(crate) problems: Vec<XdsProblem>,
     pub(crate) hosts: VirtualHosts,
-    /// Hostnames of other listeners, whose requests may be misdirected here.
-    pub(crate) misdirected: Vec<String>,
+    /// The hostnames of its port, if its certificates overlap, so that their requests may be misdirected here.
+    pub(crate) port_hostnames: Option<Arc<TlsHostnames>>,
+    /// The filter that refuses those.
+    pub(crate) misdirected_filter: Option<Arc<HttpFilter>>,
     /// The requests that its wildcard routes must not serve.
     pub(crate) guards: HostGuards,
     /// The route configuration its virtual hosts are in.
@@ -159,14 +210,13 @@ impl ListenerState {
 /// A route configuration and the listeners whose virtual hosts it holds.
 #[derive(Clone, Debug)]
 pub(crate) struct RouteConfig {
-    pub(crate) members: Vec<String>,
+    pub(crate) members: Vec<Arc<str>>,
     pub(crate) resource: Arc<Resource>,
 }
 
 /// Envoy's listeners on one port.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PortState {
-    /// The HTTP listeners they were made from, by name.
-    pub(crate) members: Vec<String>,
+    pub(crate) chains: KeptChains,
     pub(crate) built: BuiltResources,
 }

@@ -35,15 +35,11 @@ impl ContributionChanges {
             cache.registry.add(contribution);
         }
 
-        // In a conflict, listeners take precedence over shared clusters, and those over fleet-wide resources.
+        // In a conflict, HTTP listeners take precedence. The registry is taken out, because the order borrows the cache.
+        let mut registry = std::mem::take(&mut cache.registry);
         let from_listeners = cache.listeners.iter().flat_map(|listener| listener.contributions());
-        let from_shared_clusters = cache
-            .shared_clusters
-            .values()
-            .flat_map(|shared| shared.built.contributions.iter());
-        let in_order = from_listeners
-            .chain(from_shared_clusters)
-            .chain(cache.global.contributions.iter());
-        cache.registry.resolve_conflicts(in_order);
+        let from_others = cache.other_resources().flat_map(|built| built.contributions.iter());
+        registry.resolve_conflicts(from_listeners.chain(from_others));
+        cache.registry = registry;
     }
 }

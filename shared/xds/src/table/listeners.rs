@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
-use gateway_ir::traffic::compression::Compression;
+use gateway_ir::tls::TlsConfig;
 use gateway_ir::xds::Xds;
 use rustc_hash::FxHashMap;
 
-use super::cache::{BuiltResources, ListenerState, XdsBuildCache};
+use super::cache::{BuiltResources, ChainFeatures, ListenerState, XdsBuildCache};
 use super::changes::ContributionChanges;
 use super::fragment::RouteContext;
 use super::resources::ResourceCollector;
@@ -24,9 +24,10 @@ use crate::message::pb::core::HeaderValueOption;
 use crate::options::XdsBuildOptions;
 use crate::route::action::SharedClusters;
 use crate::route::alt_svc;
-use crate::route::host_guards::{HostGuards, PortNeighbors, host_guards};
-use crate::route::misdirected::misdirected_hostnames;
+use crate::route::host_guards::{PortNeighbors, UnreadyHostnames, host_guards, unready_hostnames};
+use crate::route::misdirected::{self, TlsHostnames};
 use crate::route::virtual_host::VirtualHostTemplate;
+use crate::tls::downstream::have_same_socket;
 use crate::tls::{sds, secrets};
 
 /// How an HTTP listener changed in this run.
@@ -38,8 +39,26 @@ pub(crate) struct ListenerUpdate {
     pub(crate) chain_changed: bool,
 }
 
+/// An HTTP listener, with how it changed in this run.
+#[derive(Clone, Copy)]
+pub(crate) struct UpdatedListener<'a> {
+    pub(crate) state: &'a ListenerState,
+    pub(crate) update: &'a ListenerUpdate,
+}
+
+/// Pairs each listener's state with its update. Both are in the IR's order.
+pub(crate) fn updated_listeners<'a>(
+    states: &'a [ListenerState],
+    updates: &'a [ListenerUpdate],
+) -> impl Iterator<Item = UpdatedListener<'a>> {
+    states
+        .iter()
+        .zip(updates)
+        .map(|(state, update)| UpdatedListener { state, update })
+}
+
 /// The listeners of the previous run, by name.
-type PreviousStates = FxHashMap<String, ListenerState>;
+type PreviousStates = FxHashMap<Arc<str>, ListenerState>;
 
 /// The inputs that all listeners of the fleet share.
 struct FleetContext<'a> {
@@ -48,6 +67,36 @@ struct FleetContext<'a> {
     shared_names: &'a SharedClusters,
     /// Whether the fleet-wide inputs of routes are those of the previous run.
     same_route_inputs: bool,
+}
+
+/// The inputs that the listeners of one port share.
+struct PortContext<'a> {
+    listeners: &'a PortListeners<'a>,
+    neighbors: PortNeighbors<'a>,
+    /// Only if the certificates of any listener overlap.
+    tls_hostnames: Option<Arc<TlsHostnames>>,
+}
+
+impl<'a> PortContext<'a> {
+    fn new(listeners: &'a PortListeners<'a>, unready: &'a UnreadyHostnames<'a>, previous: &PreviousStates) -> Self {
+        Self {
+            listeners,
+            neighbors: PortNeighbors::new(&listeners.http, &listeners.tcp, unready),
+            tls_hostnames: tls_hostnames(&listeners.http, previous),
+        }
+    }
+}
+
+/// The hostnames of a `port` with overlapping certificates. Unchanged ones keep their `Arc`, so that each listener only
+/// compares a pointer.
+fn tls_hostnames(port: &[&HttpListener], previous_states: &PreviousStates) -> Option<Arc<TlsHostnames>> {
+    let overlapping = port.iter().find(|listener| listener.tls_overlaps)?;
+    let hostnames = misdirected::tls_hostnames(port);
+    let previous = previous_states.get(overlapping.core.name.as_str());
+    match previous.and_then(|state| state.port_hostnames.as_ref()) {
+        Some(old) if **old == hostnames => Some(Arc::clone(old)),
+        _ => Some(Arc::new(hostnames)),
+    }
 }
 
 /// Brings the HTTP listeners up to date, in the IR's order.
@@ -59,13 +108,19 @@ pub(crate) fn update_listeners(
     cache: &mut XdsBuildCache,
     changes: &mut ContributionChanges,
 ) -> Vec<ListenerUpdate> {
-    let mut previous_states: PreviousStates = std::mem::take(&mut cache.listeners)
-        .into_iter()
-        .map(|state| (state.header.core.name.clone(), state))
+    let mut previous_states: PreviousStates = cache
+        .listeners
+        .drain(..)
+        .map(|state| (Arc::clone(&state.name), state))
         .collect();
-    let compressors = compressors(ir, &previous_states);
-    let location_headers = location_headers(ir, &previous_states);
-    let own_guards = own_route_guards(ir, &previous_states);
+    let features = chain_features(ir, &previous_states);
+    let unready = unready_hostnames(&ir.unready_listeners);
+    let mut port_contexts = BTreeMap::new();
+    for (&key, port) in ports {
+        if !port.http.is_empty() {
+            port_contexts.insert(key, PortContext::new(port, &unready, &previous_states));
+        }
+    }
     let fleet = FleetContext {
         ir,
         options,
@@ -74,17 +129,12 @@ pub(crate) fn update_listeners(
     };
 
     let mut updates = Vec::with_capacity(ir.http.len());
-    for ((listener, compressors), location_headers) in ir.http.iter().zip(compressors).zip(location_headers) {
-        let port = ports.get(&(listener.core.address.as_str(), listener.core.port));
-        let mut state = unbuilt_state(listener, port, &fleet);
-        state.compressors = compressors;
-        state.location_headers = location_headers;
-        state.route_guard = own_guards
-            .iter()
-            .filter_map(|(owner, guard)| share_filter_chain(listener, owner).then_some(*guard))
-            .reduce(RouteGuard::with);
+    for listener in &ir.http {
+        let previous = previous_states.remove(listener.core.name.as_str());
+        let port = port_contexts.get(&(listener.core.address.as_str(), listener.core.port));
+        let mut state = unbuilt_state(listener, previous.as_ref(), port, options);
+        state.features = features.get(&ChainKey::of(listener)).cloned().unwrap_or_default();
 
-        let previous = previous_states.remove(&listener.core.name);
         updates.push(build_state(&mut state, listener, previous, &fleet, changes));
         cache.listeners.push(state);
     }
@@ -93,42 +143,108 @@ pub(crate) fn update_listeners(
     updates
 }
 
-/// The state of `listener` without secrets, fragments and virtual hosts.
-fn unbuilt_state(listener: &HttpListener, port: Option<&PortListeners<'_>>, fleet: &FleetContext<'_>) -> ListenerState {
-    let route_config = match port {
-        Some(port) => port.route_config(listener, fleet.options),
-        None => listener.core.name.clone(),
+/// The state of `listener` without features, secrets, fragments and virtual hosts. If its header is that of `previous`,
+/// both have the same `Arc`.
+fn unbuilt_state(
+    listener: &HttpListener,
+    previous: Option<&ListenerState>,
+    port: Option<&PortContext<'_>>,
+    options: &XdsBuildOptions,
+) -> ListenerState {
+    let name = match previous {
+        Some(previous) => Arc::clone(&previous.name),
+        None => Arc::from(listener.core.name.as_str()),
     };
-
-    let mut misdirected = Vec::new();
-    let mut guards = HostGuards::default();
-    if let Some(port) = port {
-        let neighbors = PortNeighbors {
-            http: &port.http,
-            tcp: &port.tcp,
-            unready: &fleet.ir.unready_listeners,
-        };
-        misdirected = misdirected_hostnames(listener, &port.http);
-        guards = host_guards(listener, neighbors);
-    }
-
-    ListenerState {
-        header: HttpListener {
+    let header = match previous.map(|previous| &previous.header) {
+        Some(old) if old.tls == listener.tls && have_same_settings(old, listener) => Arc::clone(old),
+        _ => Arc::new(HttpListener {
             routes: Arc::default(),
             ..listener.clone()
-        },
-        location_headers: Vec::new(),
-        compressors: Vec::new(),
-        route_guard: None,
+        }),
+    };
+    let route_config = match port {
+        Some(port) => port.listeners.route_config(listener, options).into(),
+        None => Arc::clone(&name),
+    };
+    let port_hostnames = match port {
+        Some(port) if listener.tls_overlaps => port.tls_hostnames.clone(),
+        _ => None,
+    };
+
+    ListenerState {
+        name,
+        header,
+        features: ChainFeatures::default(),
         secrets: BuiltResources::default(),
         routes: Arc::clone(&listener.routes),
         slots: Vec::new(),
         problems: Vec::new(),
         hosts: VirtualHosts::default(),
-        misdirected,
-        guards,
-        route_config: route_config.into(),
+        port_hostnames,
+        misdirected_filter: None,
+        guards: port
+            .map(|port| host_guards(listener, &port.neighbors))
+            .unwrap_or_default(),
+        route_config,
     }
+}
+
+/// Whether two listeners are equal, apart from their routes and their TLS settings.
+fn have_same_settings(old: &HttpListener, new: &HttpListener) -> bool {
+    let HttpListener {
+        core,
+        hostnames,
+        tls: _,
+        tls_overlaps,
+        protecting_policies,
+        routes: _,
+        tcp_keepalive,
+        headers,
+        retry_after,
+        proxy_protocol,
+        forward_proto_config,
+        client_ip_detection,
+        geo_ip_provider,
+        path,
+        host,
+        http1,
+        http1_for_clients_only,
+        http2,
+        http3,
+        grpc,
+        grpc_web_for_grpc_routes_only,
+        health_check,
+        timeout,
+        connection,
+        preserve_route_order,
+        match_backend_scheme,
+        request_id,
+    } = old;
+    *core == new.core
+        && *hostnames == new.hostnames
+        && *tls_overlaps == new.tls_overlaps
+        && *protecting_policies == new.protecting_policies
+        && *tcp_keepalive == new.tcp_keepalive
+        && *headers == new.headers
+        && *retry_after == new.retry_after
+        && *proxy_protocol == new.proxy_protocol
+        && *forward_proto_config == new.forward_proto_config
+        && *client_ip_detection == new.client_ip_detection
+        && *geo_ip_provider == new.geo_ip_provider
+        && *path == new.path
+        && *host == new.host
+        && *http1 == new.http1
+        && *http1_for_clients_only == new.http1_for_clients_only
+        && *http2 == new.http2
+        && *http3 == new.http3
+        && *grpc == new.grpc
+        && *grpc_web_for_grpc_routes_only == new.grpc_web_for_grpc_routes_only
+        && *health_check == new.health_check
+        && *timeout == new.timeout
+        && *connection == new.connection
+        && *preserve_route_order == new.preserve_route_order
+        && *match_backend_scheme == new.match_backend_scheme
+        && *request_id == new.request_id
 }
 
 /// Fills `state` with secrets, fragments and virtual hosts. What is still valid in `previous` is reused.
@@ -144,6 +260,12 @@ fn build_state(
         None => Unchanged::default(),
     };
     let previous = previous.unwrap_or_default();
+
+    if unchanged.header && unchanged.port_hostnames {
+        state.misdirected_filter = previous.misdirected_filter;
+    } else if let Some(hostnames) = &state.port_hostnames {
+        state.misdirected_filter = misdirected::filter(listener, hostnames).map(Arc::new);
+    }
 
     if unchanged.fragment_inputs {
         state.slots = previous.slots;
@@ -180,9 +302,9 @@ fn build_state(
     }
 
     ListenerUpdate {
-        hosts_changed: has_stale_hosts || !unchanged.fragment_inputs || !unchanged.refused_hosts,
+        hosts_changed: has_stale_hosts || !unchanged.fragment_inputs || !unchanged.port_hostnames || !unchanged.guards,
         // If all fragments were rebuilt, it is unknown which filters the old ones needed.
-        chain_changed: slot_changes.chain || !unchanged.header || !unchanged.fragment_inputs,
+        chain_changed: slot_changes.chain || !unchanged.transport_socket || !unchanged.fragment_inputs,
     }
 }
 
@@ -193,39 +315,42 @@ struct Unchanged {
     header: bool,
     /// Everything that a fragment depends on, besides its route.
     fragment_inputs: bool,
-    /// The misdirected and guarded hostnames.
-    refused_hosts: bool,
+    /// Its TLS settings, apart from the contents of its secrets.
+    transport_socket: bool,
+    port_hostnames: bool,
+    guards: bool,
 }
 
 impl Unchanged {
     fn between(previous: &ListenerState, current: &ListenerState, fleet: &FleetContext<'_>) -> Self {
-        let header = previous.header == current.header;
-        let fragment_inputs = (header || only_secrets_differ(&previous.header, &current.header))
+        let old = &previous.header;
+        let new = &current.header;
+        let header = Arc::ptr_eq(old, new);
+        let fragment_inputs = (header || only_secrets_differ(old, new))
             && fleet.same_route_inputs
-            && previous.location_headers == current.location_headers
-            && previous.compressors == current.compressors
-            && previous.route_guard == current.route_guard;
+            && previous.features == current.features;
         Self {
             header,
             fragment_inputs,
-            refused_hosts: previous.misdirected == current.misdirected && previous.guards == current.guards,
+            transport_socket: header || have_same_socket(old.tls.as_ref(), new.tls.as_ref()),
+            port_hostnames: previous.port_hostnames == current.port_hostnames,
+            guards: previous.guards == current.guards,
         }
     }
 }
 
 /// Whether two listeners differ in nothing but certificates, CA certificates and revocation lists. Routes don't use those.
 fn only_secrets_differ(old: &HttpListener, new: &HttpListener) -> bool {
-    without_secrets(old) == without_secrets(new)
+    have_same_settings(old, new) && old.tls.as_ref().map(without_secrets) == new.tls.as_ref().map(without_secrets)
 }
 
-fn without_secrets(listener: &HttpListener) -> HttpListener {
-    let mut listener = listener.clone();
-    if let Some(tls) = &mut listener.tls {
-        tls.certificates.clear();
-        tls.ca_certificate = None;
-        tls.crl = None;
+fn without_secrets(tls: &TlsConfig) -> TlsConfig {
+    TlsConfig {
+        certificates: Vec::new(),
+        ca_certificate: None,
+        crl: None,
+        ..tls.clone()
     }
-    listener
 }
 
 /// Builds the fragments of the routes of `listener` that have no slot in `state`.
@@ -242,9 +367,9 @@ fn update_fragments(
         metrics: fleet.ir.metrics.as_ref(),
         health_check_log: fleet.ir.health_check_log.as_ref(),
         shared: fleet.shared_names,
-        location_headers: &state.location_headers,
-        compressors: &state.compressors,
-        route_guard: state.route_guard,
+        location_headers: &state.features.location_headers,
+        compressors: &state.features.compressors,
+        route_guard: state.features.route_guard,
         dynamic_resolver_protection: fleet.options.dynamic_resolver_protection,
     };
     update_slots(&mut state.slots, previous_routes, &listener.routes, &context)
@@ -270,7 +395,7 @@ fn refresh_virtual_hosts(state: &mut ListenerState, domains: Vec<Arc<str>>, flee
 /// Removes the contributions of the listeners that the IR lacks, in the order of their names.
 fn remove_deleted_listeners(deleted: PreviousStates, changes: &mut ContributionChanges) {
     let mut deleted: Vec<ListenerState> = deleted.into_values().collect();
-    deleted.sort_by(|a, b| a.header.core.name.cmp(&b.header.core.name));
+    deleted.sort_by(|a, b| a.name.cmp(&b.name));
     for state in deleted {
         changes.removed.extend(state.secrets.contributions);
         changes.remove_slots(state.slots);
@@ -301,69 +426,54 @@ fn listener_secrets(listener: &HttpListener) -> BuiltResources {
     BuiltResources::new(resources, problems)
 }
 
-/// For each HTTP listener, the geolocation headers that the routes of its filter chain match on.
-fn location_headers(ir: &Xds, previous_states: &PreviousStates) -> Vec<Vec<&'static str>> {
-    let mut used = Vec::new();
-    for listener in &ir.http {
-        let previous = previous_states.get(&listener.core.name);
-        let without_headers = previous.filter(|state| state.location_headers.is_empty());
-        for header in geo_ip::headers(candidate_routes(listener, without_headers)) {
-            used.push((listener, header));
+/// Identifies a filter chain. Plain HTTP listeners on one port share theirs.
+#[derive(PartialEq, Eq, Hash)]
+enum ChainKey<'a> {
+    Plaintext(PortKey<'a>),
+    /// The name of the listener.
+    Tls(&'a str),
+}
+
+impl<'a> ChainKey<'a> {
+    fn of(listener: &'a HttpListener) -> Self {
+        match listener.tls {
+            Some(_) => Self::Tls(&listener.core.name),
+            None => Self::Plaintext((&listener.core.address, listener.core.port)),
         }
     }
+}
 
-    let mut by_listener = Vec::with_capacity(ir.http.len());
+/// The features of each filter chain that has any.
+fn chain_features<'a>(ir: &'a Xds, previous_states: &PreviousStates) -> FxHashMap<ChainKey<'a>, ChainFeatures> {
+    let mut by_chain: FxHashMap<ChainKey<'a>, ChainFeatures> = FxHashMap::default();
     for listener in &ir.http {
-        let mut headers = Vec::new();
-        for (user, header) in &used {
-            if share_filter_chain(listener, user) && !headers.contains(header) {
-                headers.push(*header);
+        let own = own_features(listener, previous_states.get(listener.core.name.as_str()), ir);
+        if own == ChainFeatures::default() {
+            continue;
+        }
+
+        let of_chain = by_chain.entry(ChainKey::of(listener)).or_default();
+        for header in own.location_headers {
+            if !of_chain.location_headers.contains(&header) {
+                of_chain.location_headers.push(header);
             }
         }
-        by_listener.push(headers);
+        of_chain.compressors = first_of_each_type(of_chain.compressors.iter().chain(&own.compressors));
+        let guards = of_chain.route_guard.into_iter().chain(own.route_guard);
+        of_chain.route_guard = guards.reduce(RouteGuard::with);
     }
-    by_listener
+    by_chain
 }
 
-/// For each HTTP listener, the compressors of its filter chain that have plain names.
-fn compressors(ir: &Xds, previous_states: &PreviousStates) -> Vec<Vec<Compression>> {
-    let mut used = Vec::new();
-    for listener in &ir.http {
-        let previous = previous_states.get(&listener.core.name);
-        let without_compressors = previous.filter(|state| state.compressors.is_empty());
-        let routes = candidate_routes(listener, without_compressors);
-        for compression in first_of_each_type(routes.flat_map(compressions)) {
-            used.push((listener, compression));
-        }
-    }
-
-    let mut by_listener = Vec::with_capacity(ir.http.len());
-    for listener in &ir.http {
-        let in_chain = used.iter().filter(|(user, _)| share_filter_chain(listener, user));
-        by_listener.push(first_of_each_type(in_chain.map(|(_, compression)| compression)));
-    }
-    by_listener
-}
-
-/// The HTTP listeners with a route that can be recomputed, each with the guard that its own routes need.
-fn own_route_guards<'a>(ir: &'a Xds, previous_states: &PreviousStates) -> Vec<(&'a HttpListener, RouteGuard)> {
-    let mut guards = Vec::new();
-    for listener in &ir.http {
-        let previous = previous_states.get(&listener.core.name);
-        let without_guard = previous.filter(|state| state.route_guard.is_none());
-        if let Some(guard) = RouteGuard::of(candidate_routes(listener, without_guard), &ir.filter_order) {
-            guards.push((listener, guard));
-        }
-    }
-    guards
-}
-
-/// Whether they are the same listener, or plain HTTP listeners on one port.
-fn share_filter_chain(listener: &HttpListener, other: &HttpListener) -> bool {
-    if listener.tls.is_none() && other.tls.is_none() {
-        listener.core.address == other.core.address && listener.core.port == other.core.port
-    } else {
-        listener.core.name == other.core.name
+/// The features that the routes of `listener` need.
+fn own_features(listener: &HttpListener, previous: Option<&ListenerState>, ir: &Xds) -> ChainFeatures {
+    let without_headers = previous.filter(|state| state.features.location_headers.is_empty());
+    let without_compressors = previous.filter(|state| state.features.compressors.is_empty());
+    let without_guard = previous.filter(|state| state.features.route_guard.is_none());
+    ChainFeatures {
+        location_headers: geo_ip::headers(candidate_routes(listener, without_headers)),
+        compressors: first_of_each_type(candidate_routes(listener, without_compressors).flat_map(compressions)),
+        route_guard: RouteGuard::of(candidate_routes(listener, without_guard), &ir.filter_order),
     }
 }
 

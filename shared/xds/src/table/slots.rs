@@ -8,6 +8,7 @@ use rustc_hash::FxHashMap;
 
 use super::fragment::{RouteContext, XdsFragment, fragment};
 use super::resources::Contribution;
+use crate::http_filters::need_same_filters;
 
 /// One route with its fragment.
 #[derive(Clone, Debug)]
@@ -132,10 +133,19 @@ fn replace_slot(old: &mut RouteSlot, mut new: RouteSlot, changes: &mut SlotChang
         changes.hosts.push(Arc::clone(&new.source.hostname));
     }
 
-    changes.chain |= old.fragment.needs_http_filters || new.fragment.needs_http_filters;
+    changes.chain = changes.chain || !is_same_in_filter_chain(old, &new);
     changes.problems |= !old.fragment.problems.is_empty() || !new.fragment.problems.is_empty();
     diff_contributions(&old.fragment.contributions, &mut new.fragment.contributions, changes);
     *old = new;
+}
+
+/// Whether a connection manager is the same with either slot.
+fn is_same_in_filter_chain(old: &RouteSlot, new: &RouteSlot) -> bool {
+    match (old.fragment.needs_http_filters, new.fragment.needs_http_filters) {
+        (false, false) => true,
+        (true, true) => need_same_filters(&old.source, &new.source),
+        (true, false) | (false, true) => false,
+    }
 }
 
 /// Whether a virtual host is the same with either slot.

@@ -118,14 +118,15 @@ impl VirtualHosts {
         }
     }
 
-    /// Whether `domain` is that of a host.
-    pub(crate) fn has_domain(&self, domain: &str) -> bool {
-        self.by_domain.contains_key(domain)
+    /// The domains of the hosts, in no order.
+    pub(crate) fn domains(&self) -> impl Iterator<Item = &str> {
+        self.by_domain.keys().map(|domain| &**domain)
     }
 
     /// The `names` that aren't the domain of any host.
-    pub(crate) fn unserved_domains(&self, names: &[String]) -> Vec<String> {
-        names.iter().filter(|name| !self.has_domain(name)).cloned().collect()
+    pub(crate) fn unserved_domains(&self, mut names: Vec<String>) -> Vec<String> {
+        names.retain(|name| !self.by_domain.contains_key(name.as_str()));
+        names
     }
 
     /// The longest direct response body among the routes, in bytes.

@@ -1,6 +1,7 @@
 //! TLS from clients.
 
 use gateway_ir::route::string_match::StringMatch;
+use gateway_ir::serialization::bytes::{Bytes, PrivateBytes};
 use gateway_ir::tls::TlsConfig;
 
 use super::parameters::parameters;
@@ -54,6 +55,27 @@ pub(crate) fn quic_socket(source: &TlsConfig) -> TransportSocket {
         enable_resumption: resumption,
     };
     packed_socket("envoy.transport_sockets.quic", &config)
+}
+
+/// Whether both give the same transport socket. It only names its secrets, so a renewal doesn't change it.
+pub(crate) fn have_same_socket(old: Option<&TlsConfig>, new: Option<&TlsConfig>) -> bool {
+    old == new || old.map(without_secret_contents) == new.map(without_secret_contents)
+}
+
+fn without_secret_contents(source: &TlsConfig) -> TlsConfig {
+    let mut tls = source.clone();
+    for certificate in &mut tls.certificates {
+        certificate.certificate = Bytes::default();
+        certificate.private_key = PrivateBytes::default();
+        certificate.ocsp_staple = Bytes::default();
+    }
+    if let Some(ca) = &mut tls.ca_certificate {
+        ca.certificate = Bytes::default();
+    }
+    if let Some(crl) = &mut tls.crl {
+        crl.data = Bytes::default();
+    }
+    tls
 }
 
 /// Whether Envoy refuses a TCP client without a certificate. Names and hashes imply that, unless it accepts untrusted ones.

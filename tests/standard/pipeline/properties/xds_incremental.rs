@@ -11,7 +11,7 @@ use gateway_ir::destination::{
 use gateway_ir::listener::CoreListenerDetails;
 use gateway_ir::listener::client_settings::{Http1Settings, Http3Settings};
 use gateway_ir::listener::http::HttpListener;
-use gateway_ir::listener::tcp::{TcpListener, TcpRoute};
+use gateway_ir::listener::tcp::{TcpListener, TcpRoute, Tls, TlsInspectorConfig};
 use gateway_ir::metadata::ResourceMetadata;
 use gateway_ir::route::credential_injection::CredentialInjection;
 use gateway_ir::route::custom_response::CustomResponse;
@@ -21,7 +21,7 @@ use gateway_ir::route::session_persistence::{CookieBasedSessionPersistence, Sess
 use gateway_ir::route::string_match::StringMatch;
 use gateway_ir::security::cors::Cors;
 use gateway_ir::telemetry::metrics::Metrics;
-use gateway_ir::tls::TlsConfig;
+use gateway_ir::tls::{TlsCertificate, TlsConfig};
 use gateway_ir::xds::Xds;
 use gateway_pipeline_tests::wire;
 use gateway_xds::message::encode;
@@ -84,6 +84,20 @@ enum Step {
     ToggleHttp3 {
         listener: usize,
     },
+    Certificate {
+        listener: usize,
+        name: u8,
+        content: u8,
+    },
+    ToggleOverlap {
+        listener: usize,
+    },
+    ToggleClientValidation {
+        listener: usize,
+    },
+    ToggleWildcard {
+        listener: usize,
+    },
     ToggleMetrics,
     SharedCluster {
         name: u8,
@@ -92,6 +106,12 @@ enum Step {
     TcpListener {
         port: u8,
         routes: u8,
+    },
+    ChangeTcpRoute {
+        listener: usize,
+        at: usize,
+        host: u8,
+        server_name: u8,
     },
     Nothing,
 }
@@ -133,6 +153,12 @@ fn steps() -> impl Strategy<Value = Step> {
         2 => (index(), index(), index()).prop_map(|(from, at, to)| Step::ShareRoute { from, at, to }),
         1 => index().prop_map(|listener| Step::ToggleHttp1 { listener }),
         1 => index().prop_map(|listener| Step::ToggleHttp3 { listener }),
+        2 => (index(), 0..2u8, 0..3u8).prop_map(|(listener, name, content)| Step::Certificate { listener, name, content }),
+        2 => index().prop_map(|listener| Step::ToggleOverlap { listener }),
+        1 => index().prop_map(|listener| Step::ToggleClientValidation { listener }),
+        2 => index().prop_map(|listener| Step::ToggleWildcard { listener }),
+        2 => (index(), index(), 0..3u8, 0..2u8)
+            .prop_map(|(listener, at, host, server_name)| Step::ChangeTcpRoute { listener, at, host, server_name }),
         1 => Just(Step::ToggleMetrics),
         2 => (0..2u8, proptest::option::of(0..3u8)).prop_map(|(name, host)| Step::SharedCluster { name, host }),
         1 => (0..3u8, 0..3u8).prop_map(|(port, routes)| Step::TcpListener { port, routes }),
@@ -366,6 +392,60 @@ fn apply(ir: &mut Xds, step: &Step) {
                 };
             }
         }
+        Step::Certificate {
+            listener,
+            name,
+            content,
+        } => {
+            if let Some(tls) = pick(&mut ir.http, *listener).and_then(|listener| listener.tls.as_mut()) {
+                tls.certificates = vec![TlsCertificate {
+                    name: format!("certificate-{name}"),
+                    certificate: vec![*content].into(),
+                    private_key: vec![*content].into(),
+                    ..TlsCertificate::default()
+                }];
+            }
+        }
+        Step::ToggleOverlap { listener } => {
+            if let Some(listener) = pick(&mut ir.http, *listener) {
+                listener.tls_overlaps = listener.tls.is_some() && !listener.tls_overlaps;
+            }
+        }
+        Step::ToggleClientValidation { listener } => {
+            if let Some(tls) = pick(&mut ir.http, *listener).and_then(|listener| listener.tls.as_mut()) {
+                tls.client_validation_enabled = !tls.client_validation_enabled;
+            }
+        }
+        Step::ToggleWildcard { listener } => {
+            if let Some(listener) = pick(&mut ir.http, *listener) {
+                let is_wildcard = listener.hostnames == ["*.example.com"];
+                let hostname = if is_wildcard { "a.example.com" } else { "*.example.com" };
+                listener.hostnames = vec![hostname.to_owned()];
+            }
+            change_routes(ir, *listener, |routes| {
+                if let Some(first) = routes.first_mut() {
+                    Arc::make_mut(first).hostname = "*.example.com".into();
+                }
+            });
+        }
+        Step::ChangeTcpRoute {
+            listener,
+            at,
+            host,
+            server_name,
+        } => {
+            if let Some(route) = pick(&mut ir.tcp, *listener).and_then(|listener| pick(&mut listener.routes, *at)) {
+                route.tls = Some(Tls {
+                    inspector: Some(TlsInspectorConfig {
+                        snis: vec![format!("tcp-{server_name}.example.com")],
+                    }),
+                    terminate: None,
+                });
+                if let Some(destination) = &mut route.destination {
+                    Arc::make_mut(destination).settings = vec![setting("tcp", *host)];
+                }
+            }
+        }
         Step::ToggleMetrics => {
             ir.metrics = match ir.metrics {
                 None => Some(Metrics {
@@ -415,10 +495,17 @@ fn apply(ir: &mut Xds, step: &Step) {
     }
 }
 
+/// What is kept from one translation to the next.
+#[derive(Default)]
+struct Caches {
+    build: XdsBuildCache,
+    finish: ValidationCache,
+}
+
 /// Translates `ir` without extension server responses.
-fn translate(ir: &Xds, options: &XdsBuildOptions, cache: &mut XdsBuildCache) -> Result<TranslatedXds, Vec<Diagnostic>> {
-    let draft = xds::translate(&Arc::new(ir.clone()), options, cache)?;
-    Ok(draft.finish(options, &HookResponses::new(), &mut ValidationCache::default()))
+fn translate(ir: &Xds, options: &XdsBuildOptions, caches: &mut Caches) -> Result<TranslatedXds, Vec<Diagnostic>> {
+    let draft = xds::translate(&Arc::new(ir.clone()), options, &mut caches.build)?;
+    Ok(draft.finish(options, &HookResponses::new(), &mut caches.finish))
 }
 
 /// Every resource as text, for a readable failure.
@@ -443,16 +530,20 @@ fn an_incremental_translation_equals_one_from_an_empty_cache() {
     let result = runner.run(&sequences, |sequence| {
         let options = XdsBuildOptions::default();
         let mut ir = Xds {
-            http: vec![listener(0, 0, false, &[])],
+            http: vec![
+                listener(0, 0, false, &[]),
+                listener(1, 1, true, &[]),
+                listener(2, 1, true, &[]),
+            ],
             ..Xds::default()
         };
-        let mut cache = XdsBuildCache::default();
+        let mut cache = Caches::default();
         let mut wire_cache = WireCache::default();
         let mut last = None;
         for step in &sequence {
             apply(&mut ir, step);
             let incremental = translate(&ir, &options, &mut cache).expect("names are unique");
-            let fresh = translate(&ir, &options, &mut XdsBuildCache::default()).expect("names are unique");
+            let fresh = translate(&ir, &options, &mut Caches::default()).expect("names are unique");
             assert_eq!(summary(&incremental), summary(&fresh), "after {step:?}");
             assert_eq!(incremental.table, fresh.table);
             assert_eq!(incremental.problems, fresh.problems, "after {step:?}");
@@ -501,7 +592,7 @@ fn spliced_route_configuration_equals_prost_encoding() {
             metrics,
             ..Xds::default()
         };
-        let made = translate(&ir, &XdsBuildOptions::default(), &mut XdsBuildCache::default()).expect("the IR is right");
+        let made = translate(&ir, &XdsBuildOptions::default(), &mut Caches::default()).expect("the IR is right");
         let route = made
             .table
             .of(ResourceType::Route)
@@ -531,7 +622,7 @@ fn an_endpoint_changes_no_resource_but_its_assignment() {
         http: vec![listener(0, 0, false, &sources)],
         ..Xds::default()
     };
-    let mut cache = XdsBuildCache::default();
+    let mut cache = Caches::default();
     let before = translate(&ir, &XdsBuildOptions::default(), &mut cache).expect("the IR is right");
     apply(
         &mut ir,
@@ -558,4 +649,68 @@ fn an_endpoint_changes_no_resource_but_its_assignment() {
         .zip(new.iter())
         .all(|(old, new)| old.body.as_ptr() == new.body.as_ptr());
     assert!(same, "the route configuration wasn't encoded again");
+}
+
+#[test]
+fn renewals_and_endpoints_encode_no_listener_or_route_configuration() {
+    // Each route has CORS, which its filter chain depends on.
+    let tenant = |index: u8| {
+        let source = Route {
+            name: index,
+            host: index,
+            path: 0,
+            destination: index,
+            endpoint: 1,
+            kind: 0,
+        };
+        listener(index, 1, true, &[source])
+    };
+    let certificate = |content| Step::Certificate {
+        listener: 1,
+        name: 0,
+        content,
+    };
+    let tcp_endpoint = |host| Step::ChangeTcpRoute {
+        listener: 0,
+        at: 0,
+        host,
+        server_name: 0,
+    };
+    let endpoint = Step::ChangeEndpoint {
+        listener: 2,
+        at: 0,
+        host: 2,
+    };
+    let mut ir = Xds {
+        http: (0..3).map(tenant).collect(),
+        ..Xds::default()
+    };
+    for step in [
+        certificate(1),
+        Step::TcpListener { port: 1, routes: 2 },
+        tcp_endpoint(1),
+    ] {
+        apply(&mut ir, &step);
+    }
+
+    let options = XdsBuildOptions::default();
+    let mut caches = Caches::default();
+    let mut before = translate(&ir, &options, &mut caches).expect("the IR is right");
+    for (step, changed_kind) in [
+        (certificate(2), ResourceType::Secret),
+        (endpoint, ResourceType::Endpoints),
+        (tcp_endpoint(2), ResourceType::Endpoints),
+    ] {
+        apply(&mut ir, &step);
+        let after = translate(&ir, &options, &mut caches).expect("the IR is right");
+        for kind in ResourceType::ALL {
+            let changes = before.table.of(kind).changes(after.table.of(kind)).count();
+            assert_eq!(changes, usize::from(kind == changed_kind), "{kind:?} after {step:?}");
+        }
+        for kind in [ResourceType::Listener, ResourceType::Route] {
+            let mut pairs = before.table.of(kind).iter().zip(after.table.of(kind).iter());
+            assert!(pairs.all(|(old, new)| Arc::ptr_eq(old, new)), "{kind:?} after {step:?}");
+        }
+        before = after;
+    }
 }

@@ -111,9 +111,9 @@ impl<'r> RuleDescriptor<'r> {
         }
     }
 
-    /// Whether the rate limit service would count both rules together.
-    fn shares_counter_with(&self, other: &Self) -> bool {
-        self.domain == other.domain && self.entries() == other.entries()
+    /// What the rate limit service finds its counter by.
+    fn counter(&self) -> (String, Vec<DescriptorEntry>) {
+        (self.domain.clone(), self.entries())
     }
 
     /// The actions that produce the rule's descriptor for one of its alternatives.
@@ -146,6 +146,7 @@ pub(crate) fn rule_descriptors<'r>(
 ) -> Vec<RuleDescriptor<'r>> {
     let GlobalRateLimit { rules } = limit;
     let mut descriptors: Vec<RuleDescriptor<'r>> = Vec::new();
+    let mut counters = BTreeSet::new();
     for (position, rule) in rules.iter().enumerate() {
         let index = index_in_domain(rules, position);
         let common_keys = AddressKeys {
@@ -155,11 +156,9 @@ pub(crate) fn rule_descriptors<'r>(
         let mut descriptor = RuleDescriptor::new(rule, index, &common_keys, listener, route);
 
         // Rules that match only on the same addresses would share a counter, so later ones get their own keys.
-        if descriptors
-            .iter()
-            .any(|earlier| earlier.shares_counter_with(&descriptor))
-        {
+        if !counters.insert(descriptor.counter()) {
             descriptor = RuleDescriptor::new(rule, index, &AddressKeys::for_rule(index), listener, route);
+            counters.insert(descriptor.counter());
         }
         descriptors.push(descriptor);
     }

@@ -113,7 +113,10 @@ fn anonymity_flag(
 pub(crate) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.geoip", chain);
 
 fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let Some(databases) = databases(chained.listener) else {
+    if !source.is_first(chained) {
+        return Ok(Vec::new());
+    }
+    let Some(databases) = source.listeners.iter().find_map(|member| databases(member.listener)) else {
         return Ok(Vec::new());
     };
     let mut keys = GeolocationFieldKeys::default();

@@ -122,12 +122,7 @@ fn writes_claim_to(provider: &JwtProvider, header: &str) -> bool {
 }
 
 fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    // The first listener adds the filter, with the providers of all listeners' routes.
-    let is_first_listener = source
-        .listeners
-        .first()
-        .is_some_and(|first| std::ptr::eq(first, chained));
-    if !is_first_listener {
+    if !source.is_first(chained) {
         return Ok(Vec::new());
     }
 
