@@ -5,18 +5,22 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use envoy_types::pb::envoy::config::core::v3::Address as ListenerAddress;
 use envoy_types::pb::envoy::config::core::v3::address::Address;
 use envoy_types::pb::envoy::config::core::v3::socket_address::{PortSpecifier, Protocol};
-use envoy_types::pb::envoy::config::listener::v3::Listener;
 use gateway_agent_support::program::private_files::replace;
 use gateway_pipeline::Snapshot;
 use gateway_xds::XdsProblem;
+use gateway_xds::message::decode::contents;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use prost::Message as _;
 use tracing::warn;
 
 /// The file in the state directory.
 const FILE: &str = "ports.json";
+
+/// The field number of `Listener.address`.
+const ADDRESS: u32 = 2;
 
 /// A port, such as `tcp/8080`.
 type Port = String;
@@ -113,9 +117,9 @@ fn ports(table: &XdsResources) -> Vec<(Arc<str>, Port)> {
 
 /// The port of a listener; `None` if the OS chooses it.
 fn port(resource: &Resource) -> Option<Port> {
-    // The translation has encoded it from a Listener, so it decodes.
-    let listener = Listener::decode(resource.body.as_ref()).ok()?;
-    let Address::SocketAddress(socket) = listener.address?.address? else {
+    // The translation has encoded it from a Listener, so it decodes. Its filter chains can be megabytes.
+    let address = ListenerAddress::decode(contents(&resource.body, ADDRESS).next()?).ok()?;
+    let Address::SocketAddress(socket) = address.address? else {
         return None;
     };
     let protocol = if socket.protocol() == Protocol::Udp {
@@ -132,6 +136,7 @@ fn port(resource: &Resource) -> Option<Port> {
 #[cfg(test)]
 mod tests {
     use envoy_types::pb::envoy::config::core::v3::{Address as Place, SocketAddress};
+    use envoy_types::pb::envoy::config::listener::v3::Listener;
 
     use super::*;
 

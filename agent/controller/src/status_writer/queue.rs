@@ -1,7 +1,7 @@
 //! The work queue for status updates, without IO or clock. An object is queued once, requeued if it was pushed while in
 //! progress, and delayed after a failure or a recent write. The whole queue pauses while the API server is unavailable.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::time::{Duration, Instant};
 
 use gateway_agent_support::program::waiting::Backoff;
@@ -44,8 +44,8 @@ pub(super) struct StatusQueue {
     queued: HashSet<StatusSubject>,
     /// The objects in progress, and whether each was pushed again meanwhile.
     running: HashMap<StatusSubject, Requeue>,
-    /// Queued objects in backoff or cooldown, with the time of their next attempt.
-    waiting: HashMap<StatusSubject, Instant>,
+    /// Queued objects in backoff or cooldown.
+    waiting: WaitingSubjects,
     cooldowns: HashMap<StatusSubject, Cooldown>,
     backoffs: HashMap<StatusSubject, Backoff>,
     paused_until: Option<Instant>,
@@ -54,6 +54,45 @@ pub(super) struct StatusQueue {
     failing: HashSet<StatusSubject>,
     /// How often an object became ready since the last [`StatusQueue::report`].
     added: u64,
+}
+
+/// Objects with the time of their next attempt, by object and by time.
+#[derive(Debug, Default)]
+struct WaitingSubjects {
+    until: HashMap<StatusSubject, Instant>,
+    by_time: BTreeSet<(Instant, StatusSubject)>,
+}
+
+impl WaitingSubjects {
+    fn insert(&mut self, subject: StatusSubject, until: Instant) {
+        self.remove(&subject);
+        self.by_time.insert((until, subject.clone()));
+        self.until.insert(subject, until);
+    }
+
+    fn remove(&mut self, subject: &StatusSubject) {
+        if let Some((subject, until)) = self.until.remove_entry(subject) {
+            self.by_time.remove(&(until, subject));
+        }
+    }
+
+    fn contains(&self, subject: &StatusSubject) -> bool {
+        self.until.contains_key(subject)
+    }
+
+    fn earliest(&self) -> Option<Instant> {
+        self.by_time.first().map(|(until, _)| *until)
+    }
+
+    /// Takes out an object whose time has come at `now`.
+    fn pop_due(&mut self, now: Instant) -> Option<StatusSubject> {
+        if self.earliest()? > now {
+            return None;
+        }
+        let (_, subject) = self.by_time.pop_first()?;
+        self.until.remove(&subject);
+        Some(subject)
+    }
 }
 
 /// The state of the queue, for metrics.
@@ -98,7 +137,7 @@ impl Default for StatusQueue {
             ready: VecDeque::new(),
             queued: HashSet::new(),
             running: HashMap::new(),
-            waiting: HashMap::new(),
+            waiting: WaitingSubjects::default(),
             cooldowns: HashMap::new(),
             backoffs: HashMap::new(),
             paused_until: None,
@@ -114,7 +153,7 @@ impl StatusQueue {
     pub(super) fn push(&mut self, subject: StatusSubject) {
         if let Some(requeue) = self.running.get_mut(&subject) {
             *requeue = Requeue::Again.max(*requeue);
-        } else if !self.waiting.contains_key(&subject) && self.queued.insert(subject.clone()) {
+        } else if !self.waiting.contains(&subject) && self.queued.insert(subject.clone()) {
             self.ready.push_back(subject);
             self.added = self.added.saturating_add(1);
         }
@@ -155,8 +194,7 @@ impl StatusQueue {
 
     /// Makes the objects ready whose backoff or cooldown has ended.
     fn push_due(&mut self, now: Instant) {
-        let due: Vec<_> = self.waiting.extract_if(|_, until| *until <= now).collect();
-        for (subject, _) in due {
+        while let Some(subject) = self.waiting.pop_due(now) {
             self.push(subject);
         }
     }
@@ -222,7 +260,7 @@ impl StatusQueue {
 
     /// The current state, and the additions since the last call.
     pub(super) fn report(&mut self) -> QueueStats {
-        let depth = self.ready.len().saturating_add(self.waiting.len());
+        let depth = self.ready.len().saturating_add(self.waiting.until.len());
         QueueStats {
             added: std::mem::take(&mut self.added),
             depth,
@@ -232,7 +270,7 @@ impl StatusQueue {
 
     /// When the next backoff, cooldown or pause ends.
     pub(super) fn wake_at(&self) -> Option<Instant> {
-        let waiting = self.waiting.values().min().copied();
+        let waiting = self.waiting.earliest();
         match self.paused_until {
             Some(paused) if !self.ready.is_empty() => Some(paused),
             Some(paused) => waiting.map(|waiting| waiting.max(paused)),

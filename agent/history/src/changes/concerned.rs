@@ -41,9 +41,7 @@ impl Transition<'_> {
         let users = match (kind, policy_kind) {
             (ObjectKind::Gateway | ObjectKind::ListenerSet, _) => self.fleets_of_parent(kind, key),
             (ObjectKind::EnvoyPatchPolicy, _) => self.fleets_with_other_patches(),
-            (ObjectKind::ReferenceGrant, _) => self
-                .cache
-                .readers_of(LookupKey::named(LookupKind::Grants, &key.namespace)),
+            (ObjectKind::ReferenceGrant, _) => self.users_of_grant(key),
             (_, Some(&kind)) => self.deciders_of(&RawId { kind, key: key.clone() }),
             (_, None) => self
                 .cache
@@ -63,6 +61,27 @@ impl Transition<'_> {
         before.chain(after).cloned().collect()
     }
 
+    /// What refers to the namespace of a ReferenceGrant. One that is only for Routes concerns only Routes of its sources.
+    fn users_of_grant(self, key: &ObjectKey) -> Vec<Decider> {
+        let mut users = self
+            .cache
+            .readers_of(LookupKey::named(LookupKind::Grants, &key.namespace));
+
+        let mut sources = Vec::new();
+        for outcome in [self.before, self.after] {
+            if let Some(grant) = outcome.resources.reference_grants().get(key) {
+                sources.extend(&grant.spec.from);
+            }
+        }
+        if sources.iter().all(|source| source.kind.ends_with("Route")) {
+            users.retain(|user| match user {
+                Decider::Route(route) => sources.iter().any(|source| *source.namespace == *route.key.namespace),
+                Decider::Fleet(_) => false,
+            });
+        }
+        users
+    }
+
     /// The fleets of a Gateway or a ListenerSet.
     fn fleets_of_parent(self, kind: ObjectKind, key: &ObjectKey) -> Vec<Decider> {
         let mut fleets = Vec::new();
@@ -72,7 +91,9 @@ impl Transition<'_> {
             } else {
                 outcome.resources.listener_sets().get(key).and_then(|set| set.gateway())
             };
-            if let Some(context) = gateway.and_then(|gateway| outcome.translation.gateway(&gateway)) {
+            if let Some(gateway) = gateway
+                && let Some(context) = outcome.translation.gateway_in(&outcome.resources, &gateway)
+            {
                 fleets.push(Decider::Fleet(Arc::clone(&context.ir_key)));
             }
         }

@@ -19,12 +19,36 @@ pub(super) struct Nodes {
     pub(super) endpoints: BTreeMap<(String, String), ServiceNodes>,
 }
 
+impl Nodes {
+    /// Groups the EndpointSlices by Service.
+    pub(super) fn by_service(&self) -> NodesByService<'_> {
+        let mut with_pod: BTreeMap<(&str, &str), BTreeSet<&str>> = BTreeMap::new();
+        for ((namespace, _), endpoints) in &self.endpoints {
+            let of_service = with_pod
+                .entry((namespace.as_str(), endpoints.service.as_str()))
+                .or_default();
+            of_service.extend(endpoints.nodes.iter().map(String::as_str));
+        }
+        NodesByService {
+            all: &self.nodes,
+            with_pod,
+        }
+    }
+}
+
+/// All nodes, and those with a ready pod of each Service.
+pub(super) struct NodesByService<'n> {
+    all: &'n BTreeMap<String, NodeAddresses>,
+    /// By the namespace and name of the Service.
+    with_pod: BTreeMap<(&'n str, &'n str), BTreeSet<&'n str>>,
+}
+
 /// The live status of one fleet. While an object is being replaced, the one that `is_desired` takes precedence.
 pub(super) fn fleet(
     key: &str,
     is_desired: impl Fn(&InfraObjectId) -> bool,
     store: &LiveObjects,
-    nodes: &Nodes,
+    nodes: &NodesByService<'_>,
 ) -> LiveFleet {
     let mut live = LiveFleet::default();
     let mut has_desired_service = false;
@@ -89,7 +113,7 @@ pub(super) fn unfinished(
 }
 
 /// A Service's addresses, chosen as Envoy Gateway does.
-fn service(id: &InfraObjectId, facts: &ServiceFacts, nodes: &Nodes) -> LiveService {
+fn service(id: &InfraObjectId, facts: &ServiceFacts, nodes: &NodesByService<'_>) -> LiveService {
     let ServiceFacts {
         r#type,
         cluster_ips,
@@ -122,20 +146,20 @@ fn ip_addresses(ips: &[String]) -> Vec<LiveAddress> {
 
 /// The addresses of the nodes that accept a NodePort Service's traffic, IPv4 first. If it is `local`, only nodes with a
 /// ready pod do.
-fn node_addresses(id: &InfraObjectId, families: &[String], local: bool, nodes: &Nodes) -> Vec<LiveAddress> {
-    let mut nodes_with_pod: BTreeSet<&String> = BTreeSet::new();
-    for ((namespace, _), endpoints) in &nodes.endpoints {
-        if **namespace == *id.namespace && *endpoints.service == *id.name {
-            nodes_with_pod.extend(endpoints.nodes.iter());
-        }
-    }
+fn node_addresses(
+    id: &InfraObjectId,
+    families: &[String],
+    local: bool,
+    nodes: &NodesByService<'_>,
+) -> Vec<LiveAddress> {
+    let nodes_with_pod = nodes.with_pod.get(&(&*id.namespace, &*id.name));
 
     let has_v4 = families.iter().any(|family| family == "IPv4");
     let has_v6 = families.iter().any(|family| family == "IPv6");
     let mut v4 = Vec::new();
     let mut v6 = Vec::new();
-    for (name, node) in &nodes.nodes {
-        if local && !nodes_with_pod.contains(name) {
+    for (name, node) in nodes.all {
+        if local && !nodes_with_pod.is_some_and(|names| names.contains(name.as_str())) {
             continue;
         }
         if has_v4 {

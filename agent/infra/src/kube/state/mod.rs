@@ -16,7 +16,7 @@ use super::desired::{DesiredState, RenderContext, desired_state};
 use super::diff::{self, Action, ApplyReason, DiffInput, FleetActions, LastApplied};
 use super::drift::{self, Mismatches};
 use super::execute::{CompletedStep, ReconcileResult};
-use super::fleet_status::{self, Nodes, Unfinished};
+use super::fleet_status::{self, Nodes, NodesByService, Unfinished};
 use super::kinds::InfraObjectId;
 use super::live_objects::{LiveObject, LiveObjects};
 use super::watches::{WatchChange, WatchEvent, WatchId};
@@ -673,13 +673,17 @@ impl ReconcilerState {
 
         let mut has_changed = !self.has_published;
         self.has_published = true;
+        if !has_changed && self.touched.is_empty() {
+            return None;
+        }
+        let nodes = self.nodes.by_service();
         for key in std::mem::take(&mut self.touched) {
             if self.is_gone(&key) {
                 self.fleets.remove(&key);
                 self.dirty.remove(&key);
                 has_changed |= self.live.remove(&key).is_some();
             } else {
-                let status = self.live_status(&key);
+                let status = self.live_status(&key, &nodes);
                 has_changed |= self.live.get(&key) != Some(&status);
                 self.live.insert(key, status);
             }
@@ -697,9 +701,9 @@ impl ReconcilerState {
         !has_objects && !is_in_use
     }
 
-    fn live_status(&self, key: &Arc<str>) -> LiveFleet {
+    fn live_status(&self, key: &Arc<str>, nodes: &NodesByService<'_>) -> LiveFleet {
         let is_desired = |id: &InfraObjectId| self.claims.get(id) == Some(key);
-        let mut status = fleet_status::fleet(key, is_desired, &self.store, &self.nodes);
+        let mut status = fleet_status::fleet(key, is_desired, &self.store, nodes);
         status.problem = self.problem(key).cloned();
         status
     }
