@@ -6,6 +6,7 @@ pub mod decode;
 pub mod envoy_versions;
 pub mod externals;
 pub mod fetch_requests;
+mod index;
 mod lookup;
 mod raw_objects;
 #[doc(hidden)]

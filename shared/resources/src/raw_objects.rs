@@ -3,13 +3,18 @@
 use std::sync::Arc;
 
 use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::labels::Labels;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_api::policy::target::TargetNamespaceFrom;
-use gateway_api::raw_object::{PolicyTarget, RawId, RawKind, RawObject};
+use gateway_api::policy::target::{TargetNamespaceFrom, TargetSelectorNamespaces};
+use gateway_api::raw_object::{PolicyTarget, RawId, RawKind, RawObject, TargetKind};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 
+use super::index::{SearchTerm, required_labels};
 use super::lookup::{LookupKey, LookupKind};
+
+/// How many policies under one label are counted, to choose the label of another.
+const MAX_COUNTED: usize = 64;
 
 /// All objects that are kept as written.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -17,6 +22,18 @@ pub struct RawObjects {
     by_id: OrdMap<RawId, Arc<RawObject>>,
     /// Indexed by the look-up for each of their targets.
     by_target: OrdMap<(LookupKey, RawId), Arc<RawObject>>,
+    by_selector: SelectorIndex,
+}
+
+/// Policies by one label that each of their selectors requires: the one that had the fewest policies.
+#[derive(Clone, Debug, Default)]
+struct SelectorIndex(OrdMap<(SearchTerm, RawId), Arc<RawObject>>);
+
+/// Its entries depend on the order of insertion, which makes no difference to what it finds.
+impl PartialEq for SelectorIndex {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 impl RawObjects {
@@ -27,6 +44,18 @@ impl RawObjects {
         }
         for lookup in lookups_for(&object) {
             self.by_target.insert((lookup, object.id.clone()), Arc::clone(&object));
+        }
+        for target in &object.targets {
+            let choices = selector_terms(target, &object.id.key.namespace);
+            let rarest = choices.into_iter().min_by_key(|terms| {
+                let policies = terms.iter().flat_map(|term| self.with_term(*term));
+                policies.take(MAX_COUNTED).count()
+            });
+            for term in rarest.unwrap_or_default() {
+                self.by_selector
+                    .0
+                    .insert((term, object.id.clone()), Arc::clone(&object));
+            }
         }
     }
 
@@ -46,6 +75,36 @@ impl RawObjects {
         for lookup in lookups_for(object) {
             self.by_target.remove(&(lookup, object.id.clone()));
         }
+        for target in &object.targets {
+            for term in selector_terms(target, &object.id.key.namespace).into_iter().flatten() {
+                self.by_selector.0.remove(&(term, object.id.clone()));
+            }
+        }
+    }
+
+    /// The policies whose selectors may select an object of `kind` in `namespace` with these labels. They have no
+    /// order, and may repeat. The caller checks each.
+    #[doc(hidden)]
+    pub fn maybe_selecting(&self, kind: TargetKind, namespace: &str, labels: &Labels) -> Vec<&Arc<RawObject>> {
+        let mut policies = Vec::new();
+        if self.by_selector.0.is_empty() {
+            return policies;
+        }
+        for namespace in [Some(namespace), None] {
+            policies.extend(self.with_term(selector_term(kind, namespace, None)));
+            for label in labels.iter() {
+                policies.extend(self.with_term(selector_term(kind, namespace, Some(label))));
+            }
+        }
+        policies
+    }
+
+    fn with_term(&self, term: SearchTerm) -> impl Iterator<Item = &Arc<RawObject>> {
+        self.by_selector
+            .0
+            .range((term, smallest_id())..)
+            .take_while(move |((found, _), _)| *found == term)
+            .map(|(_, object)| object)
     }
 
     /// The object of `kind` (as in a manifest) under `key`.
@@ -68,8 +127,15 @@ impl RawObjects {
 
     /// The objects of `kind` (as in a manifest), by namespace and name.
     pub fn of_kind<'a>(&'a self, kind: &str) -> impl Iterator<Item = &'a Arc<RawObject>> + use<'a> {
-        let kind = RawKind::named(kind);
-        self.iter().filter(move |object| Some(object.id.kind) == kind)
+        RawKind::named(kind).into_iter().flat_map(move |kind| {
+            let first = RawId {
+                kind,
+                key: ObjectKey::new("", ""),
+            };
+            let rest = self.by_id.range(first..);
+            rest.take_while(move |(id, _)| id.kind == kind)
+                .map(|(_, object)| object)
+        })
     }
 
     /// How many there are.
@@ -84,12 +150,8 @@ impl RawObjects {
 
     /// The policies that a look-up returns, by kind and key.
     pub fn looked_up(&self, lookup: LookupKey) -> impl Iterator<Item = &Arc<RawObject>> {
-        let smallest_id = RawId {
-            kind: RawKind::ALL.first().copied().unwrap_or(RawKind::SecurityPolicy),
-            key: ObjectKey::new("", ""),
-        };
         self.by_target
-            .range((lookup.clone(), smallest_id)..)
+            .range((lookup.clone(), smallest_id())..)
             .take_while(move |((found, _), _)| *found == lookup)
             .map(|(_, object)| object)
     }
@@ -111,6 +173,52 @@ impl RawObjects {
             } => lookup.clone(),
         })
     }
+}
+
+fn smallest_id() -> RawId {
+    RawId {
+        kind: RawKind::ALL.first().copied().unwrap_or(RawKind::SecurityPolicy),
+        key: ObjectKey::new("", ""),
+    }
+}
+
+/// The only namespace in which a selector of a policy in `policy_namespace` selects; `None` if there may be others.
+pub(super) fn selector_namespace<'n>(
+    kind: TargetKind,
+    namespaces: Option<&TargetSelectorNamespaces>,
+    policy_namespace: &'n str,
+) -> Option<&'n str> {
+    let from = namespaces.and_then(|namespaces| namespaces.from);
+    let stays_in_namespace = kind.is_namespaced() && matches!(from, None | Some(TargetNamespaceFrom::Same));
+    stays_in_namespace.then_some(policy_namespace)
+}
+
+/// The term of the selectors that require a `label` with its value, or that require none.
+fn selector_term(kind: TargetKind, namespace: Option<&str>, label: Option<(&str, &str)>) -> SearchTerm {
+    SearchTerm::new((kind, namespace, label))
+}
+
+/// The lists of terms under which a selector can be indexed. An object that it selects has a term of each list.
+fn selector_terms(target: &PolicyTarget, policy_namespace: &str) -> Vec<Vec<SearchTerm>> {
+    let PolicyTarget::Selected {
+        kind,
+        labels,
+        namespaces,
+    } = target
+    else {
+        return Vec::new();
+    };
+    let namespace = selector_namespace(*kind, namespaces.as_ref(), policy_namespace);
+
+    let mut choices: Vec<Vec<SearchTerm>> = Vec::new();
+    for (label, values) in required_labels(labels) {
+        let term = |value: &String| selector_term(*kind, namespace, Some((label, value.as_str())));
+        choices.push(values.iter().map(term).collect());
+    }
+    if choices.is_empty() {
+        choices.push(vec![selector_term(*kind, namespace, None)]);
+    }
+    choices
 }
 
 /// The look-ups that return this policy.
@@ -149,17 +257,15 @@ fn lookup_for_target(target: &PolicyTarget, policy_namespace: &Arc<str>) -> Look
             labels: _,
             namespaces,
         } => {
-            let from = namespaces.as_ref().and_then(|namespaces| namespaces.from);
-            let stays_in_namespace = kind.is_namespaced() && matches!(from, None | Some(TargetNamespaceFrom::Same));
-            let namespace: &str = if stays_in_namespace { policy_namespace } else { "" };
-            LookupKey::named(LookupKind::Selecting(*kind), namespace)
+            let namespace = selector_namespace(*kind, namespaces.as_ref(), policy_namespace);
+            LookupKey::named(LookupKind::Selecting(*kind), namespace.unwrap_or_default())
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use gateway_api::raw_object::{Document, TargetKind};
+    use gateway_api::raw_object::Document;
     use serde::Deserialize as _;
     use serde_json::json;
 
@@ -193,5 +299,27 @@ mod tests {
         assert_eq!(changed, [lookup("a"), lookup("b")]);
         assert!(objects.remove("SecurityPolicy", &ObjectKey::new("shop", "p")));
         assert_eq!(objects, RawObjects::default());
+    }
+
+    #[test]
+    fn selectors_that_share_a_label_are_found_by_their_rare_label() {
+        let mut objects = RawObjects::default();
+        for team in 0..100 {
+            let selector = json!({"kind": "HTTPRoute", "matchLabels": {"app": "web", "team": team.to_string()}});
+            let metadata = json!({"name": team.to_string(), "namespace": "shop"});
+            let object = json!({"metadata": metadata, "spec": {"targetSelectors": [selector]}});
+            let document = Document::deserialize(object).unwrap();
+            objects.insert(Arc::new(document.into_object(RawKind::SecurityPolicy)));
+        }
+        let found = |objects: &RawObjects, namespace: &str| -> Vec<String> {
+            let labels: Labels = [("app", "web"), ("team", "7")].into_iter().collect();
+            let policies = objects.maybe_selecting(TargetKind::HttpRoute, namespace, &labels);
+            policies.iter().map(|policy| policy.id.key.name.to_string()).collect()
+        };
+        // Both labels of the first policy were unused.
+        assert_eq!(found(&objects, "shop"), ["0", "7"]);
+        assert_eq!(found(&objects, "till"), [""; 0]);
+        assert!(objects.remove("SecurityPolicy", &ObjectKey::new("shop", "7")));
+        assert_eq!(found(&objects, "shop"), ["0"]);
     }
 }

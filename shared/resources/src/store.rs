@@ -6,17 +6,21 @@ use gateway_api::any_object::AnyObject;
 use gateway_api::envoy_gateway::RuntimeFlags;
 use gateway_api::extension_server::HookResponses;
 use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
+use gateway_api::gateway_api::reference_grant::ReferenceGrant;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::endpoint_slice::{EndpointSlice, SERVICE_IMPORT_NAME_LABEL, SERVICE_NAME_LABEL};
+use gateway_api::kubernetes::label_selector::LabelSelector;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, Timestamp};
+use gateway_api::raw_object::{PolicyTarget, RawObject};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use rustc_hash::FxHashSet;
 
 use super::envoy_versions::OlderProxies;
 use super::externals::Externals;
+use super::index::ObjectIndex;
 use super::lookup::{LookupKey, LookupKind, OWNER_LABELS};
-use super::raw_objects::RawObjects;
+use super::raw_objects::{RawObjects, selector_namespace};
 use super::table::{Kind, PointerFirstEq, TableChange};
 
 /// The kind of object a slice of endpoints belongs to.
@@ -74,6 +78,7 @@ macro_rules! store {
             slices_by_service: OrdMap<SliceKey, PointerFirstEq<EndpointSlice>>,
             /// By Gateway, then by their own key.
             sets_by_gateway: OrdMap<(ObjectKey, ObjectKey), Arc<ListenerSet>>,
+            index: ObjectIndex,
             written: RawObjects,
             externals: Arc<Externals>,
             older_proxies: Arc<OlderProxies>,
@@ -196,6 +201,7 @@ impl Resources {
 
     /// Puts an object into the indexes.
     fn add_to_indexes(&mut self, object: &AnyObject) {
+        self.index.insert(object);
         match object {
             AnyObject::EndpointSlice(slice) => {
                 for key in slice_keys(slice) {
@@ -213,6 +219,11 @@ impl Resources {
 
     /// Takes the object of `kind` under `key` out of the indexes.
     fn remove_from_indexes(&mut self, kind: ObjectKind, key: &ObjectKey) {
+        if ObjectIndex::covers(kind)
+            && let Some(object) = self.get(kind.names().kind, key)
+        {
+            self.index.remove(&object);
+        }
         if kind == EndpointSlice::ROW
             && let Some(slice) = self.endpoint_slices.get(key)
         {
@@ -236,6 +247,47 @@ impl Resources {
         let mut sets: Vec<&Arc<ListenerSet>> = sets.map(|(_, set)| set).collect();
         sets.sort_by_key(|set| set.metadata.creation_timestamp);
         sets
+    }
+
+    /// The keys of the objects of `kind` whose labels match `selector`, in one namespace or in all, in order.
+    #[doc(hidden)]
+    pub fn keys_matching(&self, kind: ObjectKind, namespace: Option<&str>, selector: &LabelSelector) -> Vec<ObjectKey> {
+        let kind_name = kind.names().kind;
+        let mut keys = match (self.index.candidates(kind, namespace, selector), namespace) {
+            (Some(candidates), _) => candidates,
+            (None, Some(namespace)) => self.keys_in(kind_name, namespace),
+            (None, None) => self.keys(kind_name),
+        };
+        keys.retain(|key| {
+            self.metadata(kind_name, key)
+                .is_some_and(|metadata| selector.matches(&metadata.labels))
+        });
+        keys
+    }
+
+    /// The keys of the objects that have the labels of a selector `target` of `policy`, in order. Namespace selectors
+    /// and ReferenceGrants aren't checked. Empty for a target by name.
+    #[doc(hidden)]
+    pub fn keys_selected_by(&self, policy: &RawObject, target: &PolicyTarget) -> Vec<ObjectKey> {
+        let PolicyTarget::Selected {
+            kind,
+            labels,
+            namespaces,
+        } = target
+        else {
+            return Vec::new();
+        };
+        let namespace = selector_namespace(*kind, namespaces.as_ref(), &policy.id.key.namespace);
+        self.keys_matching(kind.row(), namespace, labels)
+    }
+
+    /// The ReferenceGrants that may let an object in `from_namespace` refer to `to`. The caller checks each.
+    #[doc(hidden)]
+    pub fn grants_for(&self, from_namespace: &str, to: &ObjectKey) -> Vec<&Arc<ReferenceGrant>> {
+        let keys = self.index.grants(from_namespace, to);
+        keys.into_iter()
+            .filter_map(|key| self.reference_grants.get(key))
+            .collect()
     }
 
     /// Sets the current time, used to check certificate validity. Without it no certificate counts as expired or not
@@ -392,6 +444,7 @@ fn slice_keys(slice: &EndpointSlice) -> impl Iterator<Item = SliceKey> {
 
 #[cfg(test)]
 mod tests {
+    use gateway_api::gateway_api::http_route::HttpRoute;
     use gateway_api::kubernetes::namespace::Namespace;
 
     use super::*;
@@ -429,5 +482,48 @@ mod tests {
         assert_eq!(resources.get("Pod", &object.key()), None);
         assert!(resources.remove_key("Namespace", &object.key()));
         assert!(!resources.remove_key("Namespace", &object.key()) && resources.is_empty());
+    }
+
+    fn route(namespace: &str, name: &str, team: &str) -> AnyObject {
+        let json = format!(
+            r#"{{"metadata":{{"namespace":"{namespace}","name":"{name}","labels":{{"app":"web","team":"{team}"}}}}}}"#
+        );
+        AnyObject::from(serde_json::from_str::<HttpRoute>(&json).unwrap())
+    }
+
+    #[test]
+    fn selector_finds_objects_by_their_current_labels() {
+        let objects = [
+            route("shop", "a", "y"),
+            route("shop", "b", "y"),
+            route("till", "c", "x"),
+            route("shop", "a", "x"),
+        ];
+        let mut resources: Resources = objects.iter().cloned().collect();
+        for (namespace, selector, expected) in [
+            (None, r#"{"matchLabels":{"app":"web","team":"x"}}"#, "shop/a till/c"),
+            (Some("shop"), r#"{"matchLabels":{"team":"y"}}"#, "shop/b"),
+            (Some("shop"), r#"{"matchLabels":{"app":"db","team":"y"}}"#, ""),
+            (Some("shop"), "{}", "shop/a shop/b"),
+            (
+                None,
+                r#"{"matchExpressions":[{"key":"team","operator":"In","values":["y","x","y"]}]}"#,
+                "shop/a shop/b till/c",
+            ),
+            (
+                None,
+                r#"{"matchExpressions":[{"key":"team","operator":"NotIn","values":["x"]}]}"#,
+                "shop/b",
+            ),
+        ] {
+            let parsed: LabelSelector = serde_json::from_str(selector).unwrap();
+            let keys = resources.keys_matching(ObjectKind::HttpRoute, namespace, &parsed);
+            let names: Vec<String> = keys.iter().map(ToString::to_string).collect();
+            assert_eq!(names.join(" "), expected, "{selector}");
+        }
+        for object in &objects {
+            resources.remove(object);
+        }
+        assert_eq!(resources, Resources::default());
     }
 }
