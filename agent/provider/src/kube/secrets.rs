@@ -21,6 +21,8 @@ pub(super) struct SecretTracker {
     existing: HashMap<ObjectKey, SecretState>,
     /// The Secrets whose latest version has to be fetched.
     due: BTreeSet<ObjectKey>,
+    /// The Secrets that may have become due, or whose fetch ended, since fetches were last started.
+    to_request: BTreeSet<ObjectKey>,
 }
 
 /// What is known of a Secret.
@@ -114,12 +116,13 @@ impl SecretTracker {
     /// The Secrets to fetch now, each with its latest known version, except those already being fetched.
     pub(super) fn start_due_reads(&mut self) -> Vec<(ObjectKey, ResourceVersion)> {
         let mut keys = Vec::new();
-        for key in &self.due {
-            if let Some(existing) = self.existing.get_mut(key)
+        for key in std::mem::take(&mut self.to_request) {
+            if self.due.contains(&key)
+                && let Some(existing) = self.existing.get_mut(&key)
                 && existing.requested.is_none()
             {
                 existing.requested = Some(existing.version.clone());
-                keys.push((key.clone(), existing.version.clone()));
+                keys.push((key, existing.version.clone()));
             }
         }
         keys
@@ -141,6 +144,7 @@ impl SecretTracker {
             return false;
         }
         existing.requested = None;
+        self.to_request.insert(key.clone());
 
         let Some(version) = version else {
             return false;
@@ -185,6 +189,7 @@ impl SecretTracker {
             && existing.read.as_ref() != Some(&existing.version)
         {
             self.due.insert(key.clone());
+            self.to_request.insert(key.clone());
         } else {
             self.due.remove(key);
         }

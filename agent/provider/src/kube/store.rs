@@ -74,6 +74,8 @@ pub(super) struct ObjectStore {
     secrets: SecretTracker,
     /// Objects that refer to an existing Secret that isn't fetched yet. Their previous version is used until it is.
     waiting: BTreeMap<ObjectIdentity, WaitingObject>,
+    /// Each Secret that one of those refers to, with that object.
+    awaited: BTreeSet<(ObjectKey, ObjectIdentity)>,
     ordering: Ordering<WatchedObject>,
     managers: imbl::OrdMap<ObjectIdentity, Arc<str>>,
 }
@@ -102,6 +104,7 @@ impl ObjectStore {
             status_cache,
             secrets: SecretTracker::default(),
             waiting: BTreeMap::new(),
+            awaited: BTreeSet::new(),
             ordering: Ordering::new(),
             managers: imbl::OrdMap::new(),
         };
@@ -221,7 +224,7 @@ impl ObjectStore {
 
         self.note_manager((Secret::KIND, secret.key.clone()), secret.manager);
         let mut changed = self.place(Secret::KIND, secret.key, secret.result);
-        changed |= self.release_waiting();
+        changed |= self.release_waiting(key);
         // Fetching the last outstanding Secret is a change, too.
         changed || !self.secrets.any_unread()
     }
@@ -334,13 +337,16 @@ impl ObjectStore {
         };
         let identity = (kind, key);
         self.note_manager(identity.clone(), manager);
+        self.stop_waiting(&identity);
         if !self.secrets.are_read(&secrets) {
             // Its previous version still needs the Secrets it referred to.
             self.secrets.refer_also(&identity, &secrets);
+            for secret in &secrets {
+                self.awaited.insert((secret.clone(), identity.clone()));
+            }
             self.waiting.insert(identity, WaitingObject { object, secrets });
             return false;
         }
-        self.waiting.remove(&identity);
         self.place_with_secrets(identity, object, secrets)
     }
 
@@ -356,18 +362,34 @@ impl ObjectStore {
         }
     }
 
-    /// Stores the waiting objects whose Secrets are no longer outstanding.
-    fn release_waiting(&mut self) -> bool {
-        let ready: Vec<(ObjectIdentity, WaitingObject)> = self
-            .waiting
-            .extract_if(.., |_, waiting| self.secrets.are_read(&waiting.secrets))
-            .collect();
+    /// Stores the objects that waited for `secret`, and whose Secrets are no longer outstanding.
+    fn release_waiting(&mut self, secret: &ObjectKey) -> bool {
+        let first: (ObjectKey, ObjectIdentity) = (secret.clone(), ("", ObjectKey::new("", "")));
+        let mut ready = Vec::new();
+        for (_, identity) in self.awaited.range(first..).take_while(|(key, _)| key == secret) {
+            if let Some(waiting) = self.waiting.get(identity)
+                && self.secrets.are_read(&waiting.secrets)
+            {
+                ready.push(identity.clone());
+            }
+        }
 
         let mut changed = false;
-        for (identity, WaitingObject { object, secrets }) in ready {
-            changed |= self.place_with_secrets(identity, object, secrets);
+        for identity in ready {
+            if let Some(WaitingObject { object, secrets }) = self.stop_waiting(&identity) {
+                changed |= self.place_with_secrets(identity, object, secrets);
+            }
         }
         changed
+    }
+
+    /// Takes an object out of those that wait.
+    fn stop_waiting(&mut self, identity: &ObjectIdentity) -> Option<WaitingObject> {
+        let waiting = self.waiting.remove(identity)?;
+        for secret in &waiting.secrets {
+            self.awaited.remove(&(secret.clone(), identity.clone()));
+        }
+        Some(waiting)
     }
 
     /// Stores an object whose `secrets` have been fetched, and makes them its only references.
@@ -426,7 +448,7 @@ impl ObjectStore {
         }
 
         self.ordering.forget(&identity);
-        self.waiting.remove(&identity);
+        self.stop_waiting(&identity);
         self.unselected.remove(&identity);
         self.managers.remove(&identity);
         changed |= self.clear_fault(&identity);
@@ -434,7 +456,7 @@ impl ObjectStore {
 
         if kind == Secret::KIND {
             self.secrets.remove(key);
-            changed |= self.release_waiting();
+            changed |= self.release_waiting(key);
             // The initial sync may have been waiting for this Secret.
             changed |= !self.secrets.any_unread();
         }
