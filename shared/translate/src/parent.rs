@@ -8,6 +8,9 @@ use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::raw_object::TargetKind;
 
+/// The most listeners that one Gateway or ListenerSet can have (the CRDs' limit).
+pub(crate) const MAX_LISTENERS: usize = 64;
+
 /// The kinds with listeners.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum ParentKind {
@@ -82,5 +85,13 @@ impl Parent {
 impl fmt::Display for Parent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.kind.kind(), self.key)
+    }
+}
+
+/// The names of listeners, for a message. It has at most [`MAX_LISTENERS`], since thousands of listeners may each get it.
+pub(crate) fn listener_list(names: &[&str]) -> String {
+    match names.split_at_checked(MAX_LISTENERS) {
+        Some((first, [_, ..])) => format!("{} and others", first.join(", ")),
+        _ => names.join(", "),
     }
 }

@@ -2,7 +2,7 @@
 
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::gateway_api::reference_grant::ReferenceGrant;
-use gateway_api::kubernetes::metadata::Object as _;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 
 use super::engine::view::TrackedResources;
 use super::parent::Parent;
@@ -44,7 +44,11 @@ pub struct ReferenceTo<'a> {
 /// Whether `from` may refer to `to`: always within a namespace, across namespaces when a ReferenceGrant in the target's
 /// namespace says so.
 pub fn permitted(view: &TrackedResources<'_>, from: ReferenceFrom<'_>, to: ReferenceTo<'_>) -> bool {
-    from.namespace == to.namespace || view.grants_in(to.namespace).any(|grant| grants(grant, from, to))
+    if from.namespace == to.namespace {
+        return true;
+    }
+    let candidates = view.grants_for(from.namespace, &ObjectKey::new(to.namespace, to.name));
+    candidates.into_iter().any(|grant| grants(grant, from, to))
 }
 
 /// Whether this ReferenceGrant, which is in the target's namespace, allows the reference.

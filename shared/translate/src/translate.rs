@@ -8,25 +8,26 @@ use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::gateway_api::gateway_class::GatewayClass;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
-use gateway_api::raw_object::RawKind;
 use gateway_ir as ir;
 use gateway_ir::destination::{BackendCluster, RouteDestination};
 use gateway_ir::xds::GlobalResources;
 use gateway_resources::externals::FetchRequests;
 use gateway_resources::{LookupKey, LookupKind, Resources};
 use imbl::OrdMap;
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::budget::admission::{self, Admission};
 use super::budget::cost::Cost;
 use super::budget::large_policies::LargePolicies;
 use super::budget::ledger::{Claim, Ledger};
 use super::budget::limits::Limits;
-use super::decision::{RouteFragment, RouteKind};
+use super::decision::{ParentOutcome, RouteFragment, RouteKind};
 use super::engine::assembly::{Assembly, ListenerSummary, RouteId};
+use super::engine::changes::Changes;
 use super::engine::memo::Memo;
+use super::engine::parent_index::{self, ParentIndex};
 use super::engine::policy_index::{Decider, PolicyIndex};
-use super::engine::view::{Attachments, TrackedResources, all_extension_policies};
+use super::engine::view::{Attachments, Reads, TrackedResources};
 use super::fleets::classes::{self, ClassDecision};
 use super::fleets::fleet::{Fleet, GatewayContext};
 use super::fleets::{self, FleetPlan};
@@ -34,6 +35,7 @@ use super::listeners::grpc;
 use super::policies::attachment::applied::InheritedPolicy;
 use super::policies::client_traffic::default_host;
 use super::policies::security::geo_ip;
+use super::secrets::certificate_cache::CertificateCache;
 
 /// The result of translating all objects. Cloning is cheap.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -103,14 +105,38 @@ impl Translation {
 
     /// One Gateway of ours.
     pub fn gateway(&self, key: &ObjectKey) -> Option<&Arc<GatewayContext>> {
-        let has_key = |context: &&Arc<GatewayContext>| context.gateway.key() == *key;
-        // Unless Gateways are merged, the fleet is named after its Gateway.
-        if let Some(fleet) = self.fleets.get(key.to_string().as_str())
-            && let Some(context) = fleet.gateways.iter().find(has_key)
-        {
+        if let Some(context) = self.unmerged_gateway(key) {
             return Some(context);
         }
-        self.gateway_contexts().find(has_key)
+        let merging_classes = self.classes.values().filter(|class| class.merge_gateways);
+        let merged_fleets = merging_classes.filter_map(|class| self.fleets.get(&class.name));
+        merged_fleets
+            .flat_map(|fleet| &fleet.gateways)
+            .find(|context| context.gateway.metadata.name == *key.name && context.gateway.key() == *key)
+    }
+
+    /// Like [`Translation::gateway`], but it doesn't scan merged Gateways. `resources` are the translated objects.
+    #[doc(hidden)]
+    pub fn gateway_in(&self, resources: &Resources, key: &ObjectKey) -> Option<&Arc<GatewayContext>> {
+        if let Some(context) = self.unmerged_gateway(key) {
+            return Some(context);
+        }
+        let gateway = resources.gateways().get(key)?;
+        let fleet = self.fleets.get(gateway.spec.gateway_class_name.as_str())?;
+        let age = (gateway.metadata.creation_timestamp, key.clone());
+        let position = fleet
+            .gateways
+            .partition_point(|context| (context.gateway.metadata.creation_timestamp, context.gateway.key()) < age);
+        fleet
+            .gateways
+            .get(position)
+            .filter(|context| context.gateway.key() == *key)
+    }
+
+    /// Unless Gateways are merged, the fleet is named after its Gateway.
+    fn unmerged_gateway(&self, key: &ObjectKey) -> Option<&Arc<GatewayContext>> {
+        let fleet = self.fleets.get(key.to_string().as_str())?;
+        fleet.gateways.iter().find(|context| context.gateway.key() == *key)
     }
 
     /// The Gateways of all fleets.
@@ -125,7 +151,12 @@ pub struct TranslationCache {
     resources: Resources,
     fleets: Memo<Arc<str>, Fleet>,
     routes: Memo<RouteId, RouteFragment>,
+    plans: Vec<FleetPlan>,
+    /// The Gateways without their listeners, which are in `parents`.
     attachments: Attachments,
+    parents: ParentIndex,
+    /// By IR key.
+    certificates: FxHashMap<Arc<str>, CertificateCache>,
     assembly: Assembly,
     ledger: Ledger,
     last: Translation,
@@ -139,36 +170,45 @@ impl TranslationCache {
         let routes = self.routes.readers_of(&lookups).into_iter().map(Decider::Route);
         fleets.chain(routes).collect()
     }
-    /// Stores the contexts of a new fleet's Gateways. An unchanged context keeps its `Arc`; the others are added to
-    /// `changed`.
-    fn store_gateways(&mut self, fleet: &mut Fleet, changed: &mut FxHashSet<LookupKey>) {
-        for context in &mut fleet.gateways {
+
+    /// A fresh view for the translation of a route.
+    fn route_view<'a>(&'a self, resources: &'a Resources, config: &'a Config) -> TrackedResources<'a> {
+        TrackedResources::new(resources, &self.attachments, config).with_parents(&self.parents)
+    }
+
+    /// Stores a new fleet's Gateways and listeners for its routes, and adds the parts that differ to `changes`.
+    fn store_gateways(&mut self, resources: &Resources, fleet: &Fleet, changes: &mut Changes) {
+        for context in &fleet.gateways {
             let key = context.gateway.key();
-            match self.attachments.get(&key) {
-                Some(old) if **old == **context => *context = Arc::clone(old),
-                _ => {
-                    self.attachments.insert(key.clone(), Arc::clone(context));
-                    changed.insert(LookupKey::new(LookupKind::Attachment, key));
-                }
+            let common = parent_index::without_listeners(context);
+            let is_changed = self.attachments.get(&key).is_none_or(|old| **old != common);
+            self.parents
+                .store_gateway(context, &common, is_changed, &mut changes.dependencies);
+            if is_changed {
+                self.attachments.insert(key.clone(), Arc::new(common));
+                changes.add_gateway(key);
             }
         }
+        self.parents.store_claims(resources, fleet, &mut changes.dependencies);
     }
 
     /// Stores a new fleet and its look-ups, in place of the previous one with the same key.
-    fn store_fleet(&mut self, mut fleet: Fleet, reads: &[LookupKey]) {
+    fn store_fleet(&mut self, mut fleet: Fleet, reads: &Reads) {
         let ir_key = Arc::clone(&fleet.ir_key);
         let decider = Decider::Fleet(Arc::clone(&ir_key));
         if let Some(old) = self.fleets.get(&ir_key) {
             fleet.reuse_unchanged_ir(old);
-            self.last.policies.remove(&decider, &old.policies);
+            self.last.policies.replace(&decider, &old.policies, &fleet.policies);
+        } else {
+            self.last.policies.add(&decider, &fleet.policies);
         }
-        self.last.policies.add(&decider, &fleet.policies);
 
         for listener in &fleet.frame.http {
             self.assembly
                 .set_keep_order(&listener.core.name, listener.preserve_route_order);
         }
-        self.fleets.put(ir_key, Arc::new(fleet), reads);
+        self.fleets
+            .put_with_dependencies(ir_key, Arc::new(fleet), &reads.lookups, &reads.dependencies);
     }
 
     /// Forgets a fleet and its decisions about policies.
@@ -178,6 +218,8 @@ impl TranslationCache {
             self.last.policies.remove(&decider, &fleet.policies);
         }
         self.fleets.remove(ir_key);
+        self.parents.remove_claims(ir_key);
+        self.certificates.remove(ir_key);
     }
 
     /// Stores a route's new fragment and its look-ups. Unless it equals the previous fragment, it replaces that in the
@@ -186,7 +228,7 @@ impl TranslationCache {
         &mut self,
         id: RouteId,
         mut fragment: RouteFragment,
-        reads: &[LookupKey],
+        reads: &Reads,
         touched: &mut FxHashSet<Arc<str>>,
     ) {
         // The keys are equal; this shares the allocation with everything else stored under this key.
@@ -194,7 +236,8 @@ impl TranslationCache {
 
         if let Some(old) = self.routes.get(&id).cloned() {
             if *old == fragment {
-                self.routes.put(id, old, reads);
+                self.routes
+                    .put_with_dependencies(id, old, &reads.lookups, &reads.dependencies);
                 return;
             }
             fragment.reuse_unchanged_routes(&old);
@@ -207,7 +250,8 @@ impl TranslationCache {
         self.assembly.insert(&fragment, listener_keeps_order, touched);
         self.last.policies.add_route(&id, &fragment);
         self.last.routes.insert(id.clone(), Arc::clone(&fragment));
-        self.routes.put(id, fragment, reads);
+        self.routes
+            .put_with_dependencies(id, fragment, &reads.lookups, &reads.dependencies);
     }
 
     /// Forgets a deleted route, and adds the affected listeners to `touched`.
@@ -225,11 +269,11 @@ impl TranslationCache {
 /// Translates `resources`, recomputing only what depends on something that changed since the last call with `cache`.
 /// The result is the same as with an empty cache.
 pub fn translate(resources: &Resources, config: &Config, cache: &mut TranslationCache) -> Translation {
-    let mut changed = changed_lookups(&cache.resources, resources);
+    let mut changes = Changes::between(&cache.resources, resources);
     let mut touched = FxHashSet::default();
     let classes = classes::decide(resources, config);
-    update_fleets(resources, config, &classes, &mut changed, cache);
-    update_routes(resources, config, &changed, &mut touched, cache);
+    update_fleets(resources, config, &classes, &mut changes, cache);
+    update_routes(resources, config, &changes, &mut touched, cache);
     let unclassed = fleets::orphaned_ir_keys(resources, config, &classes);
     let translation = assemble(classes, unclassed, &touched, cache);
     cache.resources = resources.clone();
@@ -237,52 +281,66 @@ pub fn translate(resources: &Resources, config: &Config, cache: &mut Translation
     translation
 }
 
-/// The look-ups whose answers differ between `old` and `new`.
-fn changed_lookups(old: &Resources, new: &Resources) -> FxHashSet<LookupKey> {
-    let mut changed = old.changed_lookups(new);
-    let mut policies = old.raw_objects().changed(new.raw_objects());
-    if policies.any(|id| id.kind == RawKind::EnvoyExtensionPolicy) {
-        changed.insert(all_extension_policies());
-    }
-    changed
-}
-
-/// Translates the fleets that are new or have changed inputs. A Gateway whose context changed is added to `changed`, so
-/// that its routes are translated again.
+/// Translates the fleets that are new or have changed inputs. What their routes see differently is added to `changes`.
 fn update_fleets(
     resources: &Resources,
     config: &Config,
     classes: &BTreeMap<Arc<str>, ClassDecision>,
-    changed: &mut FxHashSet<LookupKey>,
+    changes: &mut Changes,
     cache: &mut TranslationCache,
 ) {
-    let plans = fleets::plan(resources, classes);
-    let stale: FxHashSet<Arc<str>> = cache.fleets.readers_of(changed).into_iter().collect();
-    let no_attachments = Attachments::default();
+    let mut plans = std::mem::take(&mut cache.plans);
+    let has_changed_gateways = changes
+        .lookups
+        .iter()
+        .any(|lookup| lookup.kind == LookupKind::GatewaysOfClass);
+    if has_changed_gateways || *classes != cache.last.classes {
+        plans = fleets::plan(resources, classes);
+        forget_gone_fleets(&plans, cache);
+        forget_gone_gateways(&plans, changes, cache);
+    }
+
+    let stale = cache.fleets.readers_of_fingerprints(changes.fingerprints());
     for plan in &plans {
         let is_unexpired = cache
             .fleets
             .get(&plan.ir_key)
             .is_some_and(|fleet| fleet.is_valid_at(resources.now()));
-        if is_unexpired && !stale.contains(&plan.ir_key) {
-            continue;
+        if !is_unexpired || stale.binary_search(&plan.ir_key).is_ok() {
+            update_fleet(resources, config, plan, changes, cache);
         }
-
-        let view = TrackedResources::new(resources, &no_attachments, config);
-        let mut fleet = fleets::fleet(&view, plan);
-        let mut reads = view.into_reads();
-        add_plan_reads(plan, &mut reads);
-
-        for gateway in &plan.gateways {
-            if Limits::of_gateway(&cache.resources, gateway) != Limits::of_gateway(resources, gateway) {
-                changed.insert(LookupKey::new(LookupKind::Attachment, gateway.key()));
-            }
-        }
-        cache.store_gateways(&mut fleet, changed);
-        cache.store_fleet(fleet, &reads);
     }
-    forget_gone_fleets(&plans, cache);
-    forget_gone_gateways(&plans, changed, cache);
+    cache.plans = plans;
+}
+
+/// Translates one fleet, and adds what its routes see differently to `changes`.
+fn update_fleet(
+    resources: &Resources,
+    config: &Config,
+    plan: &FleetPlan,
+    changes: &mut Changes,
+    cache: &mut TranslationCache,
+) {
+    let no_attachments = Attachments::default();
+    let view = TrackedResources::new(resources, &no_attachments, config);
+    let mut certificates = cache.certificates.remove(&plan.ir_key).unwrap_or_default();
+    view.swap_certificates(&mut certificates);
+    let fleet = fleets::fleet(&view, plan);
+    view.swap_certificates(&mut certificates);
+    cache
+        .certificates
+        .insert(Arc::clone(&plan.ir_key), certificates.for_next_translation());
+
+    let mut reads = view.into_all_reads();
+    add_plan_reads(plan, &mut reads.lookups);
+
+    for gateway in &plan.gateways {
+        if Limits::of_gateway(&cache.resources, gateway) != Limits::of_gateway(resources, gateway) {
+            changes.add_gateway(gateway.key());
+        }
+    }
+    cache.store_gateways(resources, &fleet, changes);
+    cache.store_fleet(fleet, &reads);
 }
 
 /// Adds the look-ups that the plan itself depends on.
@@ -317,8 +375,8 @@ fn forget_gone_fleets(plans: &[FleetPlan], cache: &mut TranslationCache) {
     }
 }
 
-/// Forgets the Gateways that are in no plan, and adds them to `changed`.
-fn forget_gone_gateways(plans: &[FleetPlan], changed: &mut FxHashSet<LookupKey>, cache: &mut TranslationCache) {
+/// Forgets the Gateways that are in no plan, and adds them to `changes`.
+fn forget_gone_gateways(plans: &[FleetPlan], changes: &mut Changes, cache: &mut TranslationCache) {
     let planned: FxHashSet<ObjectKey> = plans
         .iter()
         .flat_map(|plan| &plan.gateways)
@@ -327,7 +385,8 @@ fn forget_gone_gateways(plans: &[FleetPlan], changed: &mut FxHashSet<LookupKey>,
     cache.attachments.retain(|key, _| {
         let is_planned = planned.contains(key);
         if !is_planned {
-            changed.insert(LookupKey::new(LookupKind::Attachment, key.clone()));
+            cache.parents.remove_gateway(key);
+            changes.add_gateway(key.clone());
         }
         is_planned
     });
@@ -337,14 +396,14 @@ fn forget_gone_gateways(plans: &[FleetPlan], changed: &mut FxHashSet<LookupKey>,
 fn update_routes(
     resources: &Resources,
     config: &Config,
-    changed: &FxHashSet<LookupKey>,
+    changes: &Changes,
     touched: &mut FxHashSet<Arc<str>>,
     cache: &mut TranslationCache,
 ) {
     let mut ledger = std::mem::take(&mut cache.ledger);
-    for id in stale_routes(changed, cache) {
+    for id in stale_routes(changes, cache) {
         ledger.release(&id);
-        let view = TrackedResources::new(resources, &cache.attachments, config);
+        let view = cache.route_view(resources, config);
         match admission::age_and_limits(&view, resources, &id) {
             Some((created, limits)) => ledger.enqueue(id, created, limits),
             None => cache.remove_route(&id, touched),
@@ -352,13 +411,13 @@ fn update_routes(
     }
     let mut large_policies = LargePolicies::new();
     ledger.settle(|id, room| {
-        let view = TrackedResources::new(resources, &cache.attachments, config);
+        let view = cache.route_view(resources, config);
         view.swap_large_policies(&mut large_policies);
         let Some(Admission { fragment, claim, .. }) = admission::admit(&view, resources, id, room) else {
             return Claim::default();
         };
         view.swap_large_policies(&mut large_policies);
-        let reads = view.into_reads();
+        let reads = view.into_all_reads();
         cache.store_route(id.clone(), fragment, &reads, touched);
         claim
     });
@@ -372,7 +431,7 @@ pub fn grows_beyond_one_namespace(before: &Resources, after: &Resources, config:
     for class in classes::decide(before, config).values() {
         limit = limit.combine(Limits::of(Some(&class.class)).namespace, u64::max);
     }
-    let routes = stale_routes(&before.changed_lookups(after), &TranslationCache::default());
+    let routes = stale_routes(&Changes::between(before, after), &TranslationCache::default());
     let ceiling = cost_of_routes(before, config, &routes, None)
         .plus(limit)
         .plus(limit.divided_by::<2>());
@@ -383,8 +442,8 @@ pub fn grows_beyond_one_namespace(before: &Resources, after: &Resources, config:
 fn cost_of_routes(resources: &Resources, config: &Config, routes: &[RouteId], ceiling: Option<Cost>) -> Cost {
     let mut cache = TranslationCache::default();
     let classes = classes::decide(resources, config);
-    update_fleets(resources, config, &classes, &mut FxHashSet::default(), &mut cache);
-    let view = || TrackedResources::new(resources, &cache.attachments, config);
+    update_fleets(resources, config, &classes, &mut Changes::default(), &mut cache);
+    let view = || cache.route_view(resources, config);
 
     let mut ledger = Ledger::default();
     for id in routes {
@@ -405,10 +464,10 @@ fn cost_of_routes(resources: &Resources, config: &Config, routes: &[RouteId], ce
     sum
 }
 
-/// The routes that made one of the `changed` look-ups or that changed themselves, sorted.
-fn stale_routes(changed: &FxHashSet<LookupKey>, cache: &TranslationCache) -> Vec<RouteId> {
-    let mut stale = cache.routes.readers_of(changed);
-    for lookup in changed {
+/// The routes that depend on one of the `changes` or that changed themselves, sorted.
+fn stale_routes(changes: &Changes, cache: &TranslationCache) -> Vec<RouteId> {
+    let mut stale = cache.routes.readers_of_fingerprints(changes.fingerprints());
+    for lookup in &changes.lookups {
         if let LookupKind::Object(object_kind) = lookup.kind
             && let Some(kind) = RouteKind::of(object_kind)
         {
@@ -425,10 +484,16 @@ fn stale_routes(changed: &FxHashSet<LookupKey>, cache: &TranslationCache) -> Vec
 
 /// Whether a listener that `fragment` is attached to keeps its routes in the order of their objects.
 fn keeps_order(attachments: &Attachments, fragment: &RouteFragment, listener: &str) -> bool {
-    fragment
-        .gateways()
-        .filter_map(|gateway| attachments.get(gateway))
-        .any(|context| context.listener(listener).is_some() && context.preserves_route_order())
+    for parent in &fragment.parents {
+        if let ParentOutcome::Ours { gateway, listeners, .. } = &parent.outcome
+            && listeners.iter().any(|decision| *decision.ir_name == *listener)
+        {
+            return attachments
+                .get(gateway)
+                .is_some_and(|context| context.preserves_route_order());
+        }
+    }
+    false
 }
 
 /// Adds the routes to their fleets' XdsIR. An unchanged fleet keeps its previous XdsIR.
@@ -629,3 +694,6 @@ fn destinations(xds: &ir::xds::Xds) -> impl Iterator<Item = &Arc<RouteDestinatio
         .filter_map(|listener| listener.route.as_ref()?.destination.as_ref());
     http.chain(tcp).chain(udp)
 }
+
+#[cfg(test)]
+mod tests;

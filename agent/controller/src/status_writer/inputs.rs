@@ -1,11 +1,14 @@
 //! The inputs from which statuses are computed, as one immutable value.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_agent_support::telemetry::trace::Trace;
 use gateway_api::config::Config;
 use gateway_api::status::live::LiveFleets;
+use gateway_api::status::merge::DesiredStatus;
 use gateway_ir::build_report::XdsBuildReport;
+use gateway_translate::policies::unapplied_patches::PatchScope;
 use gateway_translate::status::object::{HeldFleets, Statuses};
 use gateway_translate::status::subjects::{StatusSubject, StatusSubjectKind};
 
@@ -20,6 +23,8 @@ pub(super) struct StatusInputs {
     pub(super) live: Option<Arc<LiveFleets>>,
     held: HeldFleets,
     served: XdsBuildReport,
+    /// By IR key.
+    unapplied_patches: BTreeMap<Arc<str>, Vec<PatchScope>>,
 }
 
 impl StatusInputs {
@@ -35,13 +40,21 @@ impl StatusInputs {
                 held.insert(Arc::clone(ir_key), reason);
             }
         }
-        Self {
+        let mut inputs = Self {
+            unapplied_patches: BTreeMap::new(),
             held,
             served: translated.outcome.xds_build_report(),
             config,
             translated,
             live,
-        }
+        };
+        inputs.unapplied_patches = inputs.statuses().unapplied_patches_by_fleet();
+        inputs
+    }
+
+    /// The status to write for one object.
+    pub(super) fn desired_status(&self, subject: &StatusSubject) -> DesiredStatus {
+        self.statuses().desired_status_with(subject, &self.unapplied_patches)
     }
 
     /// The desired statuses.

@@ -94,7 +94,7 @@ impl StatusUpdater {
         let kind = subject.kind.names().kind;
         let ownership = subject.kind.ownership();
         let controller = &inputs.config.controller_name;
-        let desired = || inputs.statuses().desired_status(subject);
+        let desired = || inputs.desired_status(subject);
         let changed_status = |current: Option<&Value>| merge(ownership, current, desired(), controller, &now());
 
         let may_differ = match self.status_cache.get(kind, &subject.key) {

@@ -59,6 +59,58 @@ pub fn intersect(
     }
 }
 
+/// The key under which a listener's hostname is indexed: the name itself, or the domain of a wildcard.
+pub(crate) fn index_key(hostname: &str) -> &str {
+    if hostname.starts_with('*') {
+        domains(hostname).next().unwrap_or_default()
+    } else {
+        hostname
+    }
+}
+
+/// The [`index_key`]s of all hostnames that cover `name`.
+pub(crate) fn covering_keys(name: &str) -> impl Iterator<Item = &str> {
+    std::iter::once(name).chain(domains(name)).chain([""])
+}
+
+/// The ends of `name` that begin with a dot, longest first.
+fn domains(name: &str) -> impl Iterator<Item = &str> {
+    name.match_indices('.').filter_map(move |(start, _)| name.get(start..))
+}
+
+/// The [`index_key`]s of the listeners that can take one of the `route`'s hostnames from `listener`.
+pub(crate) fn keys_of_closer_listeners<'n>(route: &'n [String], listener: &ListenerContext) -> Vec<&'n str> {
+    let mut keys = Vec::new();
+    for name in route {
+        match hostname(listener) {
+            None => keys.extend(covering_keys(name)),
+            Some(own) if covers(own, name) => {
+                // A more specific hostname has a longer key.
+                let own_length = index_key(own).len();
+                keys.extend(covering_keys(name).filter(|key| key.len() > own_length));
+            }
+            Some(_) => {}
+        }
+    }
+    keys.sort_unstable();
+    keys.dedup();
+    keys
+}
+
+/// Whether `other` can take hostnames from `listener`.
+pub(crate) fn is_closer(other: &MergedGatewayListener, listener: &ListenerContext) -> bool {
+    HostnameClaim::from_neighbour(other).takes_precedence_over(listener)
+}
+
+/// `listener` as the other listeners on its port see it; `None` if it has no hostname.
+pub(crate) fn as_neighbour(listener: &ListenerContext) -> Option<MergedGatewayListener> {
+    Some(MergedGatewayListener {
+        port: listener.listener.port,
+        hostname: hostname(listener)?.to_owned(),
+        ir_name: Arc::clone(&listener.ir_name),
+    })
+}
+
 /// The hostnames that both a route and a listener match.
 fn common_hostnames<'n>(route: &'n [String], listener_hostname: Option<&'n str>) -> BTreeSet<&'n str> {
     let mut names = BTreeSet::new();
@@ -149,7 +201,7 @@ fn specificity(name: &str) -> u16 {
 }
 
 /// The listener's hostname; `None` matches every hostname.
-fn hostname(listener: &ListenerContext) -> Option<&str> {
+pub(crate) fn hostname(listener: &ListenerContext) -> Option<&str> {
     listener.listener.hostname.as_deref().filter(|name| !name.is_empty())
 }
 
@@ -303,5 +355,33 @@ mod tests {
             1,
             "the first has it, and it is the only one served"
         );
+    }
+
+    #[test]
+    fn keys_of_closer_listeners_include_each_listener_that_takes_a_hostname() {
+        let names = [
+            "*",
+            "*.com",
+            "*.a.com",
+            "*a.com",
+            "*.b.a.com",
+            "*com",
+            "com",
+            "a.com",
+            "ba.com",
+            "b.a.com",
+            "c.b.a.com",
+        ];
+        for own in names.map(Some).into_iter().chain([None]) {
+            for other in names {
+                for name in names {
+                    let route = [name.to_owned()];
+                    let listeners = [listener("own", 80, own), listener("other", 80, Some(other))];
+                    let is_taken = intersect(&route, &listeners, 0, &[]).left_to.is_some();
+                    let is_found = keys_of_closer_listeners(&route, &listeners[0]).contains(&index_key(other));
+                    assert!(is_found || !is_taken, "{other} takes {name} from {own:?}");
+                }
+            }
+        }
     }
 }

@@ -6,7 +6,7 @@ use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::metadata::ObjectKey;
 
 use crate::attachment::hostnames::HostnameIntersection;
-use crate::attachment::{hostnames, kinds, namespaces};
+use crate::attachment::{kinds, namespaces};
 use crate::decision::{ListenerDecision, ListenerOutcome, ParentOutcome, RouteKind};
 use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
@@ -59,9 +59,9 @@ pub fn parent_outcome(
     if context.failed.is_some() {
         return ParentOutcome::FailedGateway { gateway };
     }
-    if !context.has(&parent) {
+    let Some(context) = view.parent_context(&gateway, &parent) else {
         return ParentOutcome::UnattachedSet { set: parent.key };
-    }
+    };
 
     ParentOutcome::Ours {
         ir_key: Arc::clone(&context.ir_key),
@@ -147,8 +147,7 @@ fn listener_outcome(
         };
     }
 
-    let HostnameIntersection { names, left_to } =
-        hostnames::intersect(route.hostnames, &context.listeners, index, &context.neighbours);
+    let HostnameIntersection { names, left_to } = view.served_hostnames(route.hostnames, context, index);
     if names.is_empty() {
         return ListenerOutcome::NoHostname {
             listener: listener.listener.hostname.clone(),

@@ -4,7 +4,7 @@
 //! ones inserted. The order is total, so the result doesn't depend on the order of updates.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_ir as ir;
@@ -50,6 +50,8 @@ struct Position {
 #[derive(Clone, Debug, Default)]
 struct ListenerRoutes {
     entries: BTreeMap<Position, Arc<ir::route::http::HttpRoute>>,
+    /// The values of `entries`, once they were asked for. The list keeps its `Arc` until they change.
+    ordered: OnceLock<Arc<[Arc<ir::route::http::HttpRoute>]>>,
     /// TLS, TCP and UDP routes, by kind and then oldest first.
     layer4: BTreeMap<Position, Layer4Route>,
     /// The ranked hostnames of those that have any.
@@ -164,6 +166,7 @@ impl Assembly {
         }
 
         listener.keep_order = keep_order;
+        listener.ordered = OnceLock::new();
         for (mut position, route) in std::mem::take(&mut listener.entries) {
             position.precedence = precedence(&route, keep_order);
             listener.entries.insert(position, route);
@@ -172,10 +175,13 @@ impl Assembly {
 
     /// The routes of one listener, in order.
     pub(crate) fn routes(&self, listener: &str) -> Arc<[Arc<ir::route::http::HttpRoute>]> {
-        self.listeners
-            .get(listener)
-            .map(|listener| listener.entries.values().cloned().collect())
-            .unwrap_or_default()
+        let Some(listener) = self.listeners.get(listener) else {
+            return Arc::default();
+        };
+        let ordered = listener
+            .ordered
+            .get_or_init(|| listener.entries.values().cloned().collect());
+        Arc::clone(ordered)
     }
 
     /// The clusters that routes of these listeners share, each once, in the order of the routes.
@@ -286,6 +292,7 @@ impl ListenerRoutes {
     /// Counts the attachment, and inserts its IR routes and shared clusters.
     fn insert(&mut self, contribution: &ListenerContribution<'_>) {
         let fragment = contribution.fragment;
+        self.ordered = OnceLock::new();
         self.attached += 1;
         self.unserved_protections += i32::from(contribution.has_unserved_protection);
         self.grpc_routes += i32::from(fragment.kind == RouteKind::Grpc);
@@ -313,6 +320,7 @@ impl ListenerRoutes {
 
     /// Undoes [`ListenerRoutes::insert`].
     fn remove(&mut self, contribution: &ListenerContribution<'_>) {
+        self.ordered = OnceLock::new();
         self.attached -= 1;
         self.unserved_protections -= i32::from(contribution.has_unserved_protection);
         self.grpc_routes -= i32::from(contribution.fragment.kind == RouteKind::Grpc);

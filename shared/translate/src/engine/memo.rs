@@ -2,11 +2,13 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
-use std::hash::{BuildHasher as _, Hash};
+use std::hash::Hash;
 use std::sync::Arc;
 
 use gateway_resources::LookupKey;
-use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::dependency::Fingerprint;
 
 /// Cached results of type `V`, keyed by `K`.
 #[derive(Clone, Debug)]
@@ -17,16 +19,6 @@ pub struct Memo<K, V> {
     readers: BTreeSet<(Fingerprint, Option<Reader<K>>)>,
     /// The look-ups for external data rather than for objects, and how many results made each.
     external_reads: FxHashMap<LookupKey, usize>,
-}
-
-/// A 64-bit hash of a look-up. A collision only causes a needless recomputation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Fingerprint(u64);
-
-impl Fingerprint {
-    fn new(read: &LookupKey) -> Self {
-        Self(FxBuildHasher.hash_one(read))
-    }
 }
 
 /// A key of `entries`, compared by pointer: thousands of routes read one Gateway, and comparing their names is slow.
@@ -78,9 +70,13 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
 
     /// The sorted keys of the results that made any of the `changed` look-ups.
     pub fn readers_of(&self, changed: &FxHashSet<LookupKey>) -> Vec<K> {
+        self.readers_of_fingerprints(changed.iter().map(Fingerprint::new))
+    }
+
+    /// The sorted keys of the results that have any of the `changed` look-ups or dependencies.
+    pub(crate) fn readers_of_fingerprints(&self, changed: impl Iterator<Item = Fingerprint>) -> Vec<K> {
         let mut keys = Vec::new();
-        for lookup in changed {
-            let fingerprint = Fingerprint::new(lookup);
+        for fingerprint in changed {
             for (read, reader) in self.readers.range((fingerprint, None)..) {
                 if *read != fingerprint {
                     break;
@@ -97,8 +93,20 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
 
     /// Caches `value` and its look-ups (`reads`), replacing any entry for `key`.
     pub fn put(&mut self, key: K, value: Arc<V>, reads: &[LookupKey]) {
+        self.put_with_dependencies(key, value, reads, &[]);
+    }
+
+    /// Like [`Memo::put`], for a value that also has narrow `dependencies`.
+    pub(crate) fn put_with_dependencies(
+        &mut self,
+        key: K,
+        value: Arc<V>,
+        reads: &[LookupKey],
+        dependencies: &[Fingerprint],
+    ) {
         let external_reads: Box<[LookupKey]> = reads.iter().filter(|read| read.kind.is_external()).cloned().collect();
-        let reads: Box<[Fingerprint]> = reads.iter().map(Fingerprint::new).collect();
+        let of_lookups = reads.iter().map(Fingerprint::new);
+        let reads: Box<[Fingerprint]> = of_lookups.chain(dependencies.iter().copied()).collect();
 
         // With the same look-ups, the indexes are still correct.
         if let Some(entry) = self.entries.get_mut(&key)

@@ -18,25 +18,33 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::cluster_trust_bundle::ClusterTrustBundle;
 use gateway_api::kubernetes::config_map::ConfigMap;
 use gateway_api::kubernetes::endpoint_slice::EndpointSlice;
+use gateway_api::kubernetes::label_selector::LabelSelector;
 use gateway_api::kubernetes::labels::Labels;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey, Timestamp};
 use gateway_api::kubernetes::namespace::Namespace;
 use gateway_api::kubernetes::secret::Secret;
 use gateway_api::kubernetes::service::Service;
 use gateway_api::kubernetes::service_import::ServiceImport;
+use gateway_api::names::OWNING_GATEWAY_NAMESPACE;
 use gateway_api::raw_object::{RawId, RawKind, RawObject, TargetKind, extension_key};
 use gateway_resources::externals::{FetchResult, OidcEndpoints, WasmModule};
 use gateway_resources::fetch_requests::{Issuer, ModuleSource};
 use gateway_resources::{Kind, LookupKey, LookupKind, OWNER_LABELS, Resources, ServiceOwner};
 use rustc_hash::FxHashMap;
 
+use super::dependency::{Dependency, Fingerprint};
+use super::parent_index::{ParentIndex, listeners_fingerprint};
+use crate::attachment::hostnames::{self, HostnameIntersection};
 use crate::budget::cost::Cost;
 use crate::budget::large_policies::{LargePolicies, PolicyUse, RecordedPolicy};
 use crate::budget::limits::Limits;
 use crate::budget::meter::Meter;
 use crate::fleets::fleet::GatewayContext;
+use crate::parent::Parent;
 use crate::policies::attachment::applied::AppliedPolicy;
 use crate::policies::attachment::decision::PolicyDecision;
+use crate::secrets::certificate_cache::CertificateCache;
+use crate::secrets::certificates::{CertificateError, ServingCertificate};
 
 /// The Gateways in our fleets, as routes see them.
 pub type Attachments = FxHashMap<ObjectKey, Arc<GatewayContext>>;
@@ -46,13 +54,24 @@ pub(crate) fn all_extension_policies() -> LookupKey {
     LookupKey::named(LookupKind::Object(ObjectKind::EnvoyExtensionPolicy), "")
 }
 
+/// All that one translation of a fleet or route has read, sorted and deduplicated.
+#[derive(Debug)]
+pub(crate) struct Reads {
+    pub(crate) lookups: Vec<LookupKey>,
+    pub(crate) dependencies: Vec<Fingerprint>,
+}
+
 /// A read-only view of the inputs that records every look-up.
 #[derive(Debug)]
 pub struct TrackedResources<'a> {
     resources: &'a Resources,
     attachments: &'a Attachments,
+    /// The listeners of those Gateways; `None` if `attachments` has them.
+    parents: Option<&'a ParentIndex>,
     config: &'a Config,
     reads: RefCell<Vec<LookupKey>>,
+    dependencies: RefCell<Vec<Fingerprint>>,
+    certificates: RefCell<Option<CertificateCache>>,
     expires_at: Cell<Option<i64>>,
     decisions: RefCell<BTreeMap<RawId, Vec<PolicyDecision>>>,
     meter: RefCell<Meter>,
@@ -68,14 +87,54 @@ impl<'a> TrackedResources<'a> {
         Self {
             resources,
             attachments,
+            parents: None,
             config,
             reads: RefCell::new(Vec::new()),
+            dependencies: RefCell::new(Vec::new()),
+            certificates: RefCell::new(None),
             expires_at: Cell::new(None),
             decisions: RefCell::new(BTreeMap::new()),
             meter: RefCell::new(Meter::unlimited()),
             large_policies: RefCell::new(LargePolicies::new()),
             data_left: Cell::new(None),
             listener_policy_costs: RefCell::new(BTreeMap::new()),
+        }
+    }
+
+    /// This view with the listeners in `parents`, for attachments that have none.
+    pub(crate) fn with_parents(self, parents: &'a ParentIndex) -> Self {
+        Self {
+            parents: Some(parents),
+            ..self
+        }
+    }
+
+    /// Exchanges the view's parsed certificates with `others`, to pass them from one translation of a fleet to the next.
+    pub(crate) fn swap_certificates(&self, others: &mut CertificateCache) {
+        std::mem::swap(self.certificates.borrow_mut().get_or_insert_default(), others);
+    }
+
+    /// The certificate in `secret`, which is the Secret under `key`.
+    ///
+    /// # Errors
+    /// Why it can't be served now.
+    pub(crate) fn serving_certificate(
+        &self,
+        key: &ObjectKey,
+        secret: &Arc<Secret>,
+    ) -> Result<Arc<ServingCertificate>, CertificateError> {
+        let mut certificates = self.certificates.borrow_mut();
+        certificates.get_or_insert_default().serving(key, secret, self.now())
+    }
+
+    /// The recorded look-ups and narrow dependencies.
+    pub(crate) fn into_all_reads(self) -> Reads {
+        let mut dependencies = self.dependencies.take();
+        dependencies.sort_unstable();
+        dependencies.dedup();
+        Reads {
+            lookups: self.into_reads(),
+            dependencies,
         }
     }
 
@@ -198,9 +257,11 @@ impl<'a> TrackedResources<'a> {
         let RecordedPolicy {
             applied,
             reads,
+            dependencies,
             decisions,
         } = known.unwrap_or_else(|| self.record_policy(key, translate));
         self.reads.borrow_mut().extend(reads);
+        self.dependencies.borrow_mut().extend(dependencies);
         for decision in decisions {
             self.record_decision(decision);
         }
@@ -209,11 +270,13 @@ impl<'a> TrackedResources<'a> {
 
     fn record_policy(&self, key: PolicyUse, translate: impl FnOnce() -> AppliedPolicy) -> RecordedPolicy {
         let reads = self.reads.take();
+        let dependencies = self.dependencies.take();
         let decisions = self.decisions.take();
         let cost = self.meter().total();
         let recorded = RecordedPolicy {
             applied: translate(),
             reads: self.reads.replace(reads),
+            dependencies: self.dependencies.replace(dependencies),
             decisions: self.take_decisions(),
         };
         self.decisions.replace(decisions);
@@ -228,6 +291,10 @@ impl<'a> TrackedResources<'a> {
         self.reads.borrow_mut().push(LookupKey::new(kind, key.clone()));
     }
 
+    fn record_dependency(&self, dependency: Dependency<'_>) {
+        self.dependencies.borrow_mut().push(dependency.fingerprint());
+    }
+
     /// Looks up `key` and records the look-up.
     fn look_up<T: Object + PartialEq>(&self, table: &'a Kind<T>, key: &ObjectKey) -> Option<&'a Arc<T>> {
         self.record_lookup(LookupKind::Object(T::ROW), key);
@@ -238,6 +305,32 @@ impl<'a> TrackedResources<'a> {
     pub fn attachment(&self, key: &ObjectKey) -> Option<&'a Arc<GatewayContext>> {
         self.record_lookup(LookupKind::Attachment, key);
         self.attachments.get(key)
+    }
+
+    /// The context of `gateway` with at least the listeners of `parent`; `None` if that isn't attached to it.
+    pub(crate) fn parent_context(&self, gateway: &ObjectKey, parent: &Parent) -> Option<&'a Arc<GatewayContext>> {
+        let context = self.attachment(gateway)?;
+        let Some(parents) = self.parents else {
+            return context.has(parent).then_some(context);
+        };
+        let fingerprint = listeners_fingerprint(gateway, parent);
+        self.dependencies.borrow_mut().push(fingerprint);
+        parents.context(gateway, parent)
+    }
+
+    /// The hostnames that a route with `route` hostnames serves on the listener at `index` of a
+    /// [`parent_context`](Self::parent_context).
+    pub(crate) fn served_hostnames(
+        &self,
+        route: &[String],
+        context: &GatewayContext,
+        index: usize,
+    ) -> HostnameIntersection {
+        let (Some(parents), Some(listener)) = (self.parents, context.listeners.get(index)) else {
+            return hostnames::intersect(route, &context.listeners, index, &context.neighbours);
+        };
+        let closer = parents.closer_listeners(context, listener, route, &mut self.dependencies.borrow_mut());
+        hostnames::intersect(route, std::slice::from_ref(listener), 0, &closer)
     }
 
     /// One Gateway as written.
@@ -280,16 +373,24 @@ impl<'a> TrackedResources<'a> {
     pub fn service_by_labels(&self, namespace: &str, labels: &BTreeMap<String, String>) -> Option<&'a Arc<Service>> {
         // Fleets share a namespace, so a fleet that depended on all its Services would be stale after each new fleet.
         let lookup = match OWNER_LABELS.into_iter().find_map(|label| labels.get(label)) {
-            Some(owner) => LookupKey::new(LookupKind::ServicesOfOwner, ObjectKey::new(namespace, owner)),
+            Some(owner) => {
+                self.record_dependency(Dependency::ProxyServices {
+                    namespace,
+                    owner,
+                    owner_namespace: labels.get(OWNING_GATEWAY_NAMESPACE).map(String::as_str),
+                });
+                LookupKey::new(LookupKind::ServicesOfOwner, ObjectKey::new(namespace, owner))
+            }
             None => LookupKey::named(LookupKind::ServicesOfNamespace, namespace),
         };
         self.reads.borrow_mut().push(lookup);
 
-        self.resources.services().in_namespace(namespace).find(|service| {
-            labels
-                .iter()
-                .all(|(name, value)| service.metadata.labels.get(name) == Some(value.as_str()))
-        })
+        let selector = LabelSelector {
+            match_labels: labels.clone(),
+            match_expressions: Vec::new(),
+        };
+        let keys = self.resources.keys_matching(Service::ROW, Some(namespace), &selector);
+        self.resources.services().get(keys.first()?)
     }
 
     /// One ServiceImport.
@@ -358,6 +459,23 @@ impl<'a> TrackedResources<'a> {
         reads.into_iter().flat_map(|read| raw_objects.looked_up(read))
     }
 
+    /// Those of [`Self::policies_selecting`] that may select an object with these labels, in no order.
+    pub(crate) fn policies_for_labels(
+        &self,
+        target: TargetKind,
+        key: &ObjectKey,
+        labels: &Labels,
+    ) -> Vec<&'a Arc<RawObject>> {
+        // A changed selector counts as a change of this look-up, for each object with its labels.
+        self.record_lookup(LookupKind::AttachedTo(target), key);
+        for place in [&*key.namespace, ""] {
+            let lookup = LookupKey::named(LookupKind::Selecting(target), place);
+            self.reads.borrow_mut().push(lookup);
+        }
+        let policies = self.resources.raw_objects();
+        policies.maybe_selecting(target, &key.namespace, labels)
+    }
+
     /// All EnvoyExtensionPolicies, whatever they target.
     pub(crate) fn extension_policies(&self) -> impl Iterator<Item = &'a Arc<RawObject>> + use<'a> {
         self.reads.borrow_mut().push(all_extension_policies());
@@ -387,6 +505,20 @@ impl<'a> TrackedResources<'a> {
         let source = Arc::new(source);
         self.reads.borrow_mut().push(LookupKey::module(&source));
         self.resources.externals().module(&source)
+    }
+
+    /// Those of [`Self::grants_in`] that may let an object in `from_namespace` refer to `to`.
+    pub(crate) fn grants_for(&self, from_namespace: &str, to: &ObjectKey) -> Vec<&'a Arc<ReferenceGrant>> {
+        let lookup = LookupKey::named(LookupKind::Grants, &to.namespace);
+        self.reads.borrow_mut().push(lookup);
+        for to_name in ["", &*to.name] {
+            self.record_dependency(Dependency::Grants {
+                from_namespace,
+                to_namespace: &to.namespace,
+                to_name,
+            });
+        }
+        self.resources.grants_for(from_namespace, to)
     }
 
     /// The ReferenceGrants of `namespace`, by name.

@@ -1,6 +1,6 @@
 //! A fleet's data: the Gateways that share an IR key, their listeners, and their IR before routes are added.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_api::diagnostic::Diagnostic;
@@ -63,6 +63,18 @@ impl Fleet {
 
     /// Reuses the `Arc`s of parts that are unchanged from `old`, so that results derived from them stay cached.
     pub(crate) fn reuse_unchanged_ir(&mut self, old: &Self) {
+        let old_gateways: BTreeMap<ObjectKey, &Arc<GatewayContext>> = old
+            .gateways
+            .iter()
+            .map(|context| (context.gateway.key(), context))
+            .collect();
+        for context in &mut self.gateways {
+            if let Some(&old_context) = old_gateways.get(&context.gateway.key())
+                && **old_context == **context
+            {
+                *context = Arc::clone(old_context);
+            }
+        }
         if *self.frame == *old.frame {
             self.frame = Arc::clone(&old.frame);
         }
@@ -72,8 +84,8 @@ impl Fleet {
     }
 }
 
-/// One translated Gateway, as its status and its routes see it. It holds only the fleet data that routes depend on, so
-/// that unrelated changes leave it equal and don't retranslate routes.
+/// One translated Gateway, as its status and its routes see it. It holds only the fleet data that these depend on, so
+/// that unrelated changes leave it equal. A route is translated with a copy that has only the listeners of its parent.
 #[derive(Clone, Debug, PartialEq)]
 pub struct GatewayContext {
     /// The Gateway as written.
@@ -94,7 +106,7 @@ pub struct GatewayContext {
     pub listeners: Vec<ListenerContext>,
     /// The attached ListenerSets, oldest first.
     pub listener_sets: Vec<ObjectKey>,
-    /// The listeners that claim a hostname on the other Gateways that share its ports.
+    /// The listeners of merged Gateways whose hostname is more specific than that of one of its listeners on their port.
     pub neighbours: Vec<MergedGatewayListener>,
     /// Set when `spec.infrastructure.parametersRef` names this EnvoyProxy and it was used.
     pub own_envoy_proxy: Option<ObjectKey>,
@@ -138,6 +150,20 @@ impl GatewayContext {
         let mut runs = self.listeners.chunk_by(|listener, next| listener.parent == next.parent);
         runs.find(|run| run.first().is_some_and(|first| first.parent == *parent))
             .unwrap_or_default()
+    }
+
+    /// The Gateway and then each attached ListenerSet, with its listeners.
+    pub(crate) fn listeners_by_parent(&self) -> Vec<(Parent, &[ListenerContext])> {
+        let sets = self.listener_sets.iter().cloned().map(Parent::listener_set);
+        let mut by_parent = Vec::with_capacity(self.listener_sets.len() + 1);
+        let mut rest = self.listeners.as_slice();
+        for parent in std::iter::once(self.parent()).chain(sets) {
+            let count = rest.iter().take_while(|listener| listener.parent == parent).count();
+            let (own, later) = rest.split_at(count);
+            by_parent.push((parent, own));
+            rest = later;
+        }
+        by_parent
     }
 
     /// The listener with this name in the IR.

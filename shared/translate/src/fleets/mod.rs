@@ -10,13 +10,14 @@ pub(super) mod infra;
 mod invalid_settings;
 mod labels;
 pub(crate) mod lean;
+mod neighbours;
 pub(super) mod proxy_service;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use classes::ClassDecision;
-use fleet::{Fleet, GatewayContext, MergedGatewayListener};
+use fleet::{Fleet, GatewayContext};
 use fleet_gateway::FleetGateway;
 use gateway_api::config::Config;
 use gateway_api::envoy_proxy::{EnvoyProxy, IpFamily};
@@ -252,10 +253,7 @@ fn gateway_contexts(
     observability: Vec<FleetTelemetry>,
     listeners: Vec<GatewayListeners>,
 ) -> Vec<GatewayContext> {
-    let neighbours: Vec<_> = (0..listeners.len())
-        .map(|index| neighbours_of(index, &listeners))
-        .collect();
-    let mut neighbours = neighbours.into_iter();
+    let mut neighbours = neighbours::by_gateway(&listeners).into_iter();
     let mut tls = tls.into_iter();
     let mut observability = observability.into_iter();
     let mut listeners = listeners.into_iter();
@@ -281,29 +279,6 @@ fn gateway_contexts(
         contexts.push(context);
     }
     contexts
-}
-
-/// The ready listeners with a hostname on the Gateways that share their ports with Gateway `gateway_index`.
-fn neighbours_of(gateway_index: usize, gateways: &[GatewayListeners]) -> Vec<MergedGatewayListener> {
-    let mut neighbours = Vec::new();
-    for (index, gateway) in gateways.iter().enumerate() {
-        if index == gateway_index {
-            continue;
-        }
-        for context in &gateway.listeners {
-            if context.ready
-                && let Some(hostname) = &context.listener.hostname
-                && !hostname.is_empty()
-            {
-                neighbours.push(MergedGatewayListener {
-                    port: context.listener.port,
-                    hostname: hostname.clone(),
-                    ir_name: Arc::clone(&context.ir_name),
-                });
-            }
-        }
-    }
-    neighbours
 }
 
 #[cfg(test)]

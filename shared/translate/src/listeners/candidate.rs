@@ -36,6 +36,8 @@ pub(super) struct ListenerCandidate<'a> {
     pub(super) gateway: &'a Gateway,
     /// The index of that Gateway in the fleet.
     pub(super) gateway_index: usize,
+    /// The index of `parent` among the fleet's Gateways and ListenerSets.
+    pub(super) parent_index: usize,
     /// The Gateway or ListenerSet that defines it, and its index there.
     pub(super) parent: &'a Parent,
     pub(super) index: usize,

@@ -9,7 +9,7 @@ use gateway_api::gateway_api::gateway::listener::ProtocolType;
 
 use super::candidate::ListenerCandidate;
 use super::faults::{ListenerCondition, ListenerFault, is_conflict_candidate};
-use crate::parent::ParentKind;
+use crate::parent::{Parent, ParentKind, listener_list};
 
 const PROTOCOL_CONFLICT: &str = "ProtocolConflict";
 const HOSTNAME_CONFLICT: &str = "HostnameConflict";
@@ -162,7 +162,8 @@ fn is_on_gateway(candidate: &ListenerCandidate<'_>) -> bool {
 /// The sorted IR names of the conflicting listeners, for messages.
 fn ir_names(listeners: &[&ListenerCandidate<'_>]) -> String {
     let names: BTreeSet<String> = listeners.iter().map(|listener| listener.ir_name()).collect();
-    Vec::from_iter(names).join(", ")
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    listener_list(&names)
 }
 
 /// If the protocols on a port are incompatible, rejects the listeners that don't have the winning one.
@@ -177,13 +178,14 @@ fn reject_incompatible_protocols(group: Group<'_, '_>) {
         "listeners on the same port must use compatible protocols (HTTP; HTTPS and TLS; TCP), but these conflict: {}",
         ir_names(&listeners)
     );
-    let winner = winning_protocol(&listeners);
+    let mixed_parents = parents_with_mixed_protocols(&listeners);
+    let winner = winning_protocol(&listeners, &mixed_parents);
     let gateway_uses_port = listeners.iter().any(|listener| is_on_gateway(listener));
     for contender in group {
         let has_winning_protocol = winner == Some(protocol_family(contender.candidate));
         // A ListenerSet whose own listeners conflict keeps the matching ones only if the Gateway has a listener on the
         // port.
-        let parent_keeps_port = gateway_uses_port || !parent_mixes_protocols(contender.candidate, &listeners);
+        let parent_keeps_port = gateway_uses_port || !mixed_parents.contains(contender.candidate.parent);
         if !(has_winning_protocol && parent_keeps_port) {
             contender.reject("protocol", PROTOCOL_CONFLICT, &message);
         }
@@ -192,7 +194,7 @@ fn reject_incompatible_protocols(group: Group<'_, '_>) {
 
 /// The protocol family that gets a port: the Gateway's own, or else the first ListenerSet's. An object whose own
 /// listeners differ in protocol can't win, and if that object is the Gateway there is no winner.
-fn winning_protocol<'c>(listeners: &[&ListenerCandidate<'c>]) -> Option<&'c str> {
+fn winning_protocol<'c>(listeners: &[&ListenerCandidate<'c>], mixed_parents: &BTreeSet<&Parent>) -> Option<&'c str> {
     let mut gateway_families = listeners
         .iter()
         .filter(|listener| is_on_gateway(listener))
@@ -204,15 +206,21 @@ fn winning_protocol<'c>(listeners: &[&ListenerCandidate<'c>]) -> Option<&'c str>
 
     let winner = listeners
         .iter()
-        .find(|listener| !parent_mixes_protocols(listener, listeners))?;
+        .find(|listener| !mixed_parents.contains(listener.parent))?;
     Some(protocol_family(winner))
 }
 
-/// Whether the parent of `listener` has a listener with an incompatible protocol among `listeners`.
-fn parent_mixes_protocols(listener: &ListenerCandidate<'_>, listeners: &[&ListenerCandidate<'_>]) -> bool {
-    listeners
-        .iter()
-        .any(|other| other.parent == listener.parent && protocol_family(other) != protocol_family(listener))
+/// The parents whose own listeners among `listeners` have incompatible protocols.
+fn parents_with_mixed_protocols<'c>(listeners: &[&ListenerCandidate<'c>]) -> BTreeSet<&'c Parent> {
+    let mut first_families = BTreeMap::new();
+    let mut mixed = BTreeSet::new();
+    for listener in listeners {
+        let family = protocol_family(listener);
+        if *first_families.entry(listener.parent).or_insert(family) != family {
+            mixed.insert(listener.parent);
+        }
+    }
+    mixed
 }
 
 /// Rejects the listeners of one Gateway with the same port and hostname, except for the winner.
@@ -279,7 +287,6 @@ mod tests {
 
     use super::*;
     use crate::listeners::candidate::ValidatedListener;
-    use crate::parent::Parent;
 
     /// The reasons of listeners written as `gateway protocol port hostname`, one a line. `0/a` is the ListenerSet `a` of Gateway 0.
     fn conflict_reasons(listeners: &[&str], merged: bool) -> Vec<String> {
@@ -309,6 +316,7 @@ mod tests {
             .map(|(index, (gateway_index, parent, listener))| ListenerCandidate {
                 gateway: &gateway,
                 gateway_index: *gateway_index,
+                parent_index: 0,
                 parent,
                 index,
                 generation: 1,
@@ -439,5 +447,11 @@ mod tests {
             ["ProtocolConflict", "ProtocolConflict"]
         );
         assert_eq!(conflict_reasons(&["0 HTTP 80", "1 TCP 80"], false), ["-", "-"]);
+    }
+
+    #[test]
+    fn message_of_a_conflict_names_at_most_64_listeners() {
+        assert_eq!(listener_list(&["a"; 64]), ["a"; 64].join(", "));
+        assert_eq!(listener_list(&["a"; 2500]), ["a"; 64].join(", ") + " and others");
     }
 }

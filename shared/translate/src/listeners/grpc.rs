@@ -1,5 +1,7 @@
 //! The gRPC filters that a GRPCRoute enables on its listener, unless a policy sets them.
 
+use std::collections::BTreeSet;
+
 use gateway_ir::listener::client_settings::GrpcSettings;
 use gateway_ir::listener::http::HttpListener;
 
@@ -7,7 +9,7 @@ use gateway_ir::listener::http::HttpListener;
 /// filter chains are exempt from it. Call it after the listeners have their routes.
 pub(crate) fn enable_filters(listeners: &mut [HttpListener], has_grpc_route: impl Fn(&str) -> bool) {
     // Plain HTTP listeners on one port share a filter chain.
-    let plain_ports_with_grpc: Vec<u32> = listeners
+    let plain_ports_with_grpc: BTreeSet<u32> = listeners
         .iter()
         .filter(|listener| listener.tls.is_none() && has_grpc_route(&listener.core.name))
         .map(|listener| listener.core.port)

@@ -36,7 +36,7 @@ fn covers(pattern: &str, name: &str) -> bool {
     }
 }
 
-fn is_wildcard(name: &str) -> bool {
+pub(super) fn is_wildcard(name: &str) -> bool {
     name.len() > 1 && name.starts_with('*')
 }
 

@@ -7,6 +7,7 @@ mod faults;
 pub(super) mod grpc;
 mod hostnames;
 pub(super) mod ir_listener;
+mod name_index;
 mod overlaps;
 pub(super) mod parents;
 mod ports;
@@ -36,7 +37,7 @@ pub(super) use self::tls::earliest;
 use super::engine::view::TrackedResources;
 use super::fleets::fleet::ListenerContext;
 use super::parent::{Parent, ParentKind};
-use super::policies::client_traffic::{ClientTraffic, PortNeighbour};
+use super::policies::client_traffic::{ClientTraffic, PortNeighbour, SharedPorts};
 use super::policies::enforcement::FailClosedCause;
 use super::policies::extension_server;
 use super::policies::security::geo_ip::Databases;
@@ -89,14 +90,20 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
     let ready: Vec<bool> = validity.iter().map(|validity| validity.ready).collect();
     let overlaps = overlaps::find(&candidates, &ready, merged);
 
+    // Only ClientTrafficPolicies need them.
+    let shared_ports = if builder.client_traffic.is_empty() {
+        SharedPorts::default()
+    } else {
+        shared_ports(&candidates, &ready)
+    };
+
     let mut by_gateway = attached_listener_sets(gateways, &parents);
     for ((candidate, validity), overlap) in candidates.iter().zip(validity).zip(overlaps) {
         let Some(input) = gateways.get(candidate.gateway_index) else {
             continue;
         };
         let route_settings = if validity.ready {
-            let neighbours = builder.port_neighbours(candidate, &candidates, &ready);
-            builder.add_ready(view, input, candidate, overlap.as_ref(), &neighbours)
+            builder.add_ready(view, input, candidate, overlap.as_ref(), &shared_ports)
         } else {
             builder
                 .xds
@@ -144,13 +151,22 @@ impl Listeners {
 
     /// Adds the decisions about the policies that routes inherit, and each Gateway's BackendTrafficPolicy.
     fn add_route_level_policies(&mut self, by_parent: &[ListenerPolicies<'_, '_>]) {
+        // Where the listeners of the current parent start among those of its Gateway.
+        let mut start = 0;
         for policies in by_parent {
             let Some(gateway) = self.gateways.get_mut(policies.parent.gateway_index) else {
                 continue;
             };
-            self.policies.extend(policies.decisions(&gateway.listeners));
-            if policies.parent.name.kind == ParentKind::Gateway {
+            let parent = policies.parent;
+            let count = if parent.is_allowed { parent.listeners.len() } else { 0 };
+            if parent.name.kind == ParentKind::Gateway {
+                self.policies.extend(policies.decisions(&gateway.listeners));
                 gateway.traffic = policies.traffic();
+                start = count;
+            } else {
+                let own = gateway.listeners.get(start..start + count).unwrap_or_default();
+                self.policies.extend(policies.decisions(own));
+                start += count;
             }
         }
     }
@@ -192,34 +208,6 @@ impl<'p, 'a> IrBuilder<'p, 'a> {
         }
     }
 
-    /// The other ready listeners with the port number of `candidate`. Only ClientTrafficPolicies need them, so there
-    /// are none in a fleet without such a policy.
-    fn port_neighbours<'c>(
-        &self,
-        candidate: &ListenerCandidate<'_>,
-        candidates: &'c [ListenerCandidate<'_>],
-        ready: &[bool],
-    ) -> Vec<PortNeighbour<'c>> {
-        let mut neighbours = Vec::new();
-        if self.client_traffic.is_empty() {
-            return neighbours;
-        }
-        for (other, is_ready) in candidates.iter().zip(ready) {
-            if !is_ready || other.listener.port != candidate.listener.port || std::ptr::eq(other, candidate) {
-                continue;
-            }
-            let is_in_other_namespace = other.parent.key.namespace != other.gateway.key().namespace;
-            neighbours.push(PortNeighbour {
-                name: other.ir_name(),
-                parent: other.parent,
-                listener: other.listener,
-                same_gateway: other.gateway_index == candidate.gateway_index,
-                is_tenant: other.parent.kind == ParentKind::ListenerSet && is_in_other_namespace,
-            });
-        }
-        neighbours
-    }
-
     /// Adds a ready listener with its ClientTrafficPolicy applied, and exposes its port.
     fn add_ready(
         &mut self,
@@ -227,7 +215,7 @@ impl<'p, 'a> IrBuilder<'p, 'a> {
         input: &GatewayInput<'_>,
         candidate: &ListenerCandidate<'_>,
         overlap: Option<&Overlap>,
-        neighbours: &[PortNeighbour<'_>],
+        shared_ports: &SharedPorts<'_>,
     ) -> RouteSettings {
         let config = view.config();
         let spec = candidate.listener;
@@ -238,7 +226,7 @@ impl<'p, 'a> IrBuilder<'p, 'a> {
 
         let fail_closed_cause =
             self.client_traffic
-                .apply_to(view, input, candidate.parent, spec, neighbours, &mut listener);
+                .apply_to(view, input, candidate.parent_index, spec, shared_ports, &mut listener);
         let geo_ip = listener.resolve_geo_ip_databases(input.envoy_proxy);
 
         if let Some(exposed) = self.ports.open(spec, candidate.ir_name(), container_port) {
@@ -266,6 +254,25 @@ impl<'p, 'a> IrBuilder<'p, 'a> {
     }
 }
 
+/// The ready listeners, by their port number.
+fn shared_ports<'c>(candidates: &[ListenerCandidate<'c>], ready: &[bool]) -> SharedPorts<'c> {
+    let mut ports = SharedPorts::default();
+    for (candidate, is_ready) in candidates.iter().zip(ready) {
+        if !is_ready {
+            continue;
+        }
+        let is_in_other_namespace = candidate.parent.key.namespace != candidate.gateway.key().namespace;
+        ports.add(PortNeighbour {
+            name: candidate.ir_name(),
+            parent: candidate.parent,
+            listener: candidate.listener,
+            gateway_index: candidate.gateway_index,
+            is_tenant: candidate.parent.kind == ParentKind::ListenerSet && is_in_other_namespace,
+        });
+    }
+    ports
+}
+
 /// For each Gateway, an entry with its attached ListenerSets and no listeners yet.
 fn attached_listener_sets(gateways: &[GatewayInput<'_>], parents: &[ListenerParent<'_>]) -> Vec<GatewayListeners> {
     let mut by_gateway = vec![GatewayListeners::default(); gateways.len()];
@@ -290,7 +297,7 @@ fn candidates<'p>(
     let mut candidates = Vec::new();
     // A Gateway comes before its ListenerSets, so these are the policies of the current parent's Gateway.
     let mut gateway_policies = None;
-    for (parent, policies) in parents.iter().zip(policies) {
+    for (parent_index, (parent, policies)) in parents.iter().zip(policies).enumerate() {
         let Some(input) = gateways.get(parent.gateway_index) else {
             continue;
         };
@@ -315,6 +322,7 @@ fn candidates<'p>(
             candidates.push(ListenerCandidate {
                 gateway: input.gateway,
                 gateway_index: parent.gateway_index,
+                parent_index,
                 parent: &parent.name,
                 index,
                 generation: parent.metadata.generation,

@@ -4,11 +4,13 @@
 //! When certificates overlap, clients coalesce HTTP/2 connections. The IR records this in `tls_overlaps`.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use gateway_api::gateway_api::gateway::listener::ProtocolType;
 
 use super::candidate::ListenerCandidate;
 use super::hostnames;
+use super::name_index::{NameIndex, Names};
 
 /// An overlap between two listeners, as reported in the `OverlappingTLSConfig` condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,30 +25,29 @@ pub(super) struct Overlap {
 
 /// The overlap of each candidate, in the order of `candidates` (all listeners of one fleet); `ready` marks the ones
 /// that serve.
-pub(super) fn find(candidates: &[ListenerCandidate<'_>], ready: &[bool], merged: bool) -> Vec<Option<Overlap>> {
-    let mut listeners = Vec::new();
+pub(super) fn find<'c>(candidates: &'c [ListenerCandidate<'c>], ready: &[bool], merged: bool) -> Vec<Option<Overlap>> {
+    let mut by_port: BTreeMap<(Option<usize>, i32), Vec<HttpsListener<'c>>> = BTreeMap::new();
     for (index, (candidate, is_ready)) in candidates.iter().zip(ready).enumerate() {
         if *is_ready && candidate.listener.protocol == ProtocolType::Https {
-            listeners.push(HttpsListener {
-                index,
-                candidate,
-                merged,
-            });
+            let gateway = if merged { None } else { Some(candidate.gateway_index) };
+            let on_port = by_port.entry((gateway, candidate.listener.port)).or_default();
+            on_port.push(HttpsListener { index, candidate });
         }
     }
 
     // A listener reports one overlap: each step replaces what the earlier ones found.
     let mut overlaps = BTreeMap::new();
-    for (index, pair) in pair_up(&listeners, overlapping_hostnames) {
-        overlaps.insert(index, hostname_overlap(&pair));
-    }
-    for listener in &listeners {
-        if listeners.iter().any(|other| may_overlap_through_sds(listener, other)) {
-            overlaps.insert(listener.index, sds_overlap());
+    for listeners in by_port.values().filter(|listeners| listeners.len() > 1) {
+        for (index, pair) in pair_up(listeners, HttpsListener::hostname_as_names, overlapping_hostnames) {
+            overlaps.insert(index, hostname_overlap(&pair));
         }
-    }
-    for (index, pair) in pair_up(&listeners, overlapping_certificate_names) {
-        overlaps.insert(index, certificate_overlap(&pair));
+        for index in overlapping_through_sds(listeners) {
+            overlaps.insert(index, sds_overlap());
+        }
+        let certificate_names = |listener: &HttpsListener<'c>| Some(listener.certificate_names());
+        for (index, pair) in pair_up(listeners, certificate_names, overlapping_certificate_names) {
+            overlaps.insert(index, certificate_overlap(&pair));
+        }
     }
 
     (0..candidates.len()).map(|index| overlaps.remove(&index)).collect()
@@ -57,29 +58,29 @@ struct HttpsListener<'c> {
     /// Its index among all listeners of the fleet.
     index: usize,
     candidate: &'c ListenerCandidate<'c>,
-    /// Whether its Gateway shares its ports with the other Gateways.
-    merged: bool,
 }
 
-impl HttpsListener<'_> {
-    /// Whether `other` is a different listener on the same port of the proxy.
-    const fn shares_port_with(&self, other: &HttpsListener<'_>) -> bool {
-        self.index != other.index
-            && self.candidate.listener.port == other.candidate.listener.port
-            && (self.merged || self.candidate.gateway_index == other.candidate.gateway_index)
-    }
-
-    fn hostname(&self) -> Option<&str> {
+impl<'c> HttpsListener<'c> {
+    fn hostname(&self) -> Option<&'c str> {
         self.candidate.listener.hostname.as_deref()
     }
 
+    fn hostname_as_names(&self) -> Names<'c> {
+        self.candidate.listener.hostname.as_ref().map(std::slice::from_ref)
+    }
+
     /// The DNS names of its certificates, as far as they are known.
-    fn certificate_names(&self) -> &[String] {
+    fn certificate_names(&self) -> &'c [String] {
         &self.candidate.spec.tls.dns_names
+    }
+
+    const fn has_sds_certificate(&self) -> bool {
+        self.candidate.spec.tls.has_sds_certificate
     }
 }
 
 /// A name of a listener that overlaps with a name of another listener.
+#[derive(Debug, PartialEq, Eq)]
 struct Pair {
     name: String,
     other_name: String,
@@ -89,7 +90,7 @@ struct Pair {
 
 /// The hostnames of the two listeners, if they overlap.
 fn overlapping_hostnames(listener: &HttpsListener<'_>, other: &HttpsListener<'_>) -> Option<Pair> {
-    if !listener.shares_port_with(other) || !hostnames::overlap(listener.hostname(), other.hostname()) {
+    if listener.index == other.index || !hostnames::overlap(listener.hostname(), other.hostname()) {
         return None;
     }
     Some(Pair {
@@ -101,7 +102,7 @@ fn overlapping_hostnames(listener: &HttpsListener<'_>, other: &HttpsListener<'_>
 
 /// The first overlapping names in the certificates of the two listeners.
 fn overlapping_certificate_names(listener: &HttpsListener<'_>, other: &HttpsListener<'_>) -> Option<Pair> {
-    if !listener.shares_port_with(other) {
+    if listener.index == other.index {
         return None;
     }
     for name in listener.certificate_names() {
@@ -118,59 +119,104 @@ fn overlapping_certificate_names(listener: &HttpsListener<'_>, other: &HttpsList
     None
 }
 
-/// One pair for each listener that overlaps with any other, by the listener's index.
-fn pair_up(
-    listeners: &[HttpsListener<'_>],
+/// One pair for each of the `listeners` of a port that overlaps with any other, by the listener's index. `overlap`
+/// compares the `names` of two of them.
+fn pair_up<'c>(
+    listeners: &[HttpsListener<'c>],
+    names: impl Fn(&HttpsListener<'c>) -> Names<'c>,
     overlap: fn(&HttpsListener<'_>, &HttpsListener<'_>) -> Option<Pair>,
 ) -> BTreeMap<usize, Pair> {
-    let mut pairs = BTreeMap::new();
+    let mut by_name = NameIndex::default();
+    for (position, listener) in listeners.iter().enumerate() {
+        by_name.add(position, names(listener));
+    }
+    let overlap_with = |listener: &HttpsListener<'c>, position: usize| overlap(listener, listeners.get(position)?);
+
+    // Each listener that overlaps with any other, and the position of the first of those.
+    let mut overlapping = Vec::new();
+    for listener in listeners {
+        if let Some(first) = by_name.first(names(listener), |other| overlap_with(listener, other).is_some()) {
+            overlapping.push((listener, first));
+        }
+    }
 
     // First pair each listener with the later ones, so that both report the same overlap.
-    for listener in listeners {
+    let mut pairs = BTreeMap::new();
+    for &(listener, _) in &overlapping {
         if pairs.contains_key(&listener.index) {
             continue;
         }
-        for later in listeners {
-            if later.index <= listener.index || pairs.contains_key(&later.index) {
-                continue;
+        let mut with_later = BTreeMap::new();
+        by_name.retain(names(listener), |position| {
+            let Some(later) = listeners.get(position) else {
+                return false;
+            };
+            let is_paired = pairs.contains_key(&later.index) || with_later.contains_key(&later.index);
+            if later.index <= listener.index || is_paired {
+                return false;
             }
-            if let Some(pair) = overlap(listener, later) {
-                let reversed = Pair {
-                    name: pair.other_name.clone(),
-                    other_name: pair.name.clone(),
-                    other_listener: listener.candidate.ir_name(),
-                };
-                pairs.insert(listener.index, pair);
-                pairs.insert(later.index, reversed);
-            }
+            let Some(pair) = overlap(listener, later) else {
+                return true;
+            };
+            with_later.insert(later.index, pair);
+            false
+        });
+        for (later_index, pair) in with_later {
+            pairs.insert(later_index, reversed(&pair, listener));
+            pairs.insert(listener.index, pair);
         }
     }
 
     // The remaining listeners can overlap only with listeners that already have a pair.
-    for listener in listeners {
-        if pairs.contains_key(&listener.index) {
-            continue;
-        }
-        if let Some(pair) = listeners.iter().find_map(|other| overlap(listener, other)) {
-            pairs.insert(listener.index, pair);
+    for (listener, first) in overlapping {
+        if let Entry::Vacant(entry) = pairs.entry(listener.index)
+            && let Some(pair) = overlap_with(listener, first)
+        {
+            entry.insert(pair);
         }
     }
     pairs
 }
 
+/// The `pair` of `listener`, as the other listener reports it.
+fn reversed(pair: &Pair, listener: &HttpsListener<'_>) -> Pair {
+    Pair {
+        name: pair.other_name.clone(),
+        other_name: pair.name.clone(),
+        other_listener: listener.candidate.ir_name(),
+    }
+}
+
+/// The indexes of those `listeners`, which share a port, whose certificates may overlap because of an SDS server.
+fn overlapping_through_sds(listeners: &[HttpsListener<'_>]) -> Vec<usize> {
+    if !listeners.iter().any(HttpsListener::has_sds_certificate) {
+        return Vec::new();
+    }
+    let mut with_sds = NameIndex::default();
+    for (position, listener) in listeners.iter().enumerate() {
+        if listener.has_sds_certificate() {
+            with_sds.add(position, listener.hostname_as_names());
+        }
+    }
+
+    let mut indexes = Vec::new();
+    for listener in listeners {
+        let overlaps = |position: usize| {
+            listeners
+                .get(position)
+                .is_some_and(|other| may_overlap_with_sds_listener(listener, other))
+        };
+        if listener.has_sds_certificate() || with_sds.first(Some(listener.certificate_names()), overlaps).is_some() {
+            indexes.push(listener.index);
+        }
+    }
+    indexes
+}
+
 /// Certificates from an SDS server can't be inspected, so they may overlap with anything their listener's hostname
 /// matches.
-fn may_overlap_through_sds(listener: &HttpsListener<'_>, other: &HttpsListener<'_>) -> bool {
-    if !listener.shares_port_with(other) {
-        return false;
-    }
-    if listener.candidate.spec.tls.has_sds_certificate {
-        return true;
-    }
-    if !other.candidate.spec.tls.has_sds_certificate {
-        return false;
-    }
-    let Some(hostname) = other.hostname() else {
+fn may_overlap_with_sds_listener(listener: &HttpsListener<'_>, with_sds: &HttpsListener<'_>) -> bool {
+    let Some(hostname) = with_sds.hostname() else {
         return true;
     };
     let names = listener.certificate_names();
@@ -216,6 +262,7 @@ mod tests {
     use gateway_api::gateway_api::gateway::Gateway;
     use gateway_api::gateway_api::gateway::listener::Listener;
     use gateway_api::kubernetes::metadata::ObjectKey;
+    use proptest::{collection, option, proptest, sample};
 
     use super::*;
     use crate::listeners::candidate::ValidatedListener;
@@ -242,6 +289,7 @@ mod tests {
                 |(index, (Case(gateway_index, _, names, opaque), listener))| ListenerCandidate {
                     gateway: &gateway,
                     gateway_index: *gateway_index,
+                    parent_index: 0,
                     parent: &parent,
                     index,
                     generation: 1,
@@ -317,5 +365,94 @@ mod tests {
         let overlap = Some(("SDSCertificateOpaque", true));
         assert_eq!(overlap_reasons(&cases, false), [overlap, overlap, None]);
         assert_eq!(overlap_reasons(&cases[..1], false), [None]);
+    }
+
+    /// [`pair_up`], by comparing each pair of listeners.
+    fn pair_up_without_index(
+        listeners: &[HttpsListener<'_>],
+        overlap: fn(&HttpsListener<'_>, &HttpsListener<'_>) -> Option<Pair>,
+    ) -> BTreeMap<usize, Pair> {
+        let mut pairs = BTreeMap::new();
+        for listener in listeners {
+            if pairs.contains_key(&listener.index) {
+                continue;
+            }
+            for later in &listeners[listener.index + 1..] {
+                if pairs.contains_key(&later.index) {
+                    continue;
+                }
+                if let Some(pair) = overlap(listener, later) {
+                    pairs.insert(later.index, reversed(&pair, listener));
+                    pairs.insert(listener.index, pair);
+                }
+            }
+        }
+        for listener in listeners {
+            if let Some(pair) = listeners.iter().find_map(|other| overlap(listener, other)) {
+                pairs.entry(listener.index).or_insert(pair);
+            }
+        }
+        pairs
+    }
+
+    const NAMES: &[&str] = &[
+        "*", "*a", "a", "ba", "*.c", "*.b.c", "*a.b.c", "b.c", "a.b.c", "ba.b.c", "d.b.c", "e.c", "x.y", "z.y",
+    ];
+
+    proptest! {
+        #[test]
+        fn index_of_names_gives_the_same_pairs_as_comparing_all_listeners(
+            cases in collection::vec(
+                (option::of(sample::select(NAMES)), collection::vec(sample::select(NAMES), 0..3)),
+                0..9,
+            ),
+        ) {
+            assert_same_pairs(&cases);
+        }
+    }
+
+    /// Each case is the hostname of a listener, and the names in its certificate.
+    fn assert_same_pairs(cases: &[(Option<&str>, Vec<&str>)]) {
+        let gateway = Gateway::default();
+        let parent = Parent::gateway(ObjectKey::new("infra", "edge"));
+        let mut specs: Vec<Listener> = Vec::new();
+        for (index, (hostname, _)) in cases.iter().enumerate() {
+            let json = format!(r#"{{"name":"l{index}","port":443,"protocol":"HTTPS"}}"#);
+            let mut spec: Listener = serde_json::from_str(&json).unwrap();
+            spec.hostname = hostname.map(str::to_owned);
+            specs.push(spec);
+        }
+        let mut candidates = Vec::new();
+        for (index, (listener, (_, names))) in specs.iter().zip(cases).enumerate() {
+            let mut spec = ValidatedListener::default();
+            spec.tls.dns_names = names.iter().map(|name| (*name).to_owned()).collect();
+            candidates.push(ListenerCandidate {
+                gateway: &gateway,
+                gateway_index: 0,
+                parent_index: 0,
+                parent: &parent,
+                index,
+                generation: 1,
+                listener,
+                spec,
+            });
+        }
+        let mut listeners = Vec::new();
+        for (index, candidate) in candidates.iter().enumerate() {
+            listeners.push(HttpsListener { index, candidate });
+        }
+
+        assert_eq!(
+            pair_up(&listeners, HttpsListener::hostname_as_names, overlapping_hostnames),
+            pair_up_without_index(&listeners, overlapping_hostnames)
+        );
+        assert_eq!(
+            pair_up(
+                &listeners,
+                |listener| Some(listener.certificate_names()),
+                overlapping_certificate_names
+            ),
+            pair_up_without_index(&listeners, overlapping_certificate_names)
+        );
     }
 }

@@ -70,6 +70,13 @@ impl<'a> ListenerParent<'a> {
     }
 }
 
+/// The Gateway with this index and then its ListenerSets, among the `parents` of a fleet.
+pub(crate) fn of_gateway<'p, 'a>(parents: &'p [ListenerParent<'a>], gateway_index: usize) -> &'p [ListenerParent<'a>] {
+    let start = parents.partition_point(|parent| parent.gateway_index < gateway_index);
+    let end = parents.partition_point(|parent| parent.gateway_index <= gateway_index);
+    parents.get(start..end).unwrap_or_default()
+}
+
 /// Each Gateway followed by its ListenerSets, oldest first. Earlier ones win port and hostname conflicts.
 pub(super) fn find<'a>(view: &TrackedResources<'a>, gateways: &[GatewayInput<'a>]) -> Vec<ListenerParent<'a>> {
     let mut parents = Vec::with_capacity(gateways.len());

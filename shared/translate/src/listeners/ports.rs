@@ -24,6 +24,8 @@ pub(super) struct Ports {
     open: BTreeSet<(ProtocolClass, i32)>,
     /// The container port for each listener port.
     containers: BTreeMap<i32, i32>,
+    /// The values of `containers`.
+    taken: BTreeSet<i32>,
 }
 
 /// A protocol class. A port is exposed at most once for each.
@@ -51,12 +53,13 @@ impl Ports {
         let mut choices = shifted.into_iter().chain(FIRST_UNPRIVILEGED..=LAST);
         let chosen = choices.find(|choice| self.is_free(*choice)).unwrap_or(preferred);
         self.containers.insert(port, chosen);
+        self.taken.insert(chosen);
         chosen
     }
 
     /// Whether a container port is valid, and used by neither the proxy itself nor another listener port.
     fn is_free(&self, port: i32) -> bool {
-        port <= LAST && !PORTS_OF_THE_PROXY.contains(&port) && !self.containers.values().any(|taken| *taken == port)
+        port <= LAST && !PORTS_OF_THE_PROXY.contains(&port) && !self.taken.contains(&port)
     }
 
     /// Exposes a listener's port, unless an earlier listener did already.

@@ -1,13 +1,14 @@
 //! Listener TLS: which protocols require or forbid it, and the certificates used to terminate it.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use gateway_api::config::Config;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
 use gateway_api::gateway_api::gateway::tls::{ListenerTlsConfig, TlsModeType};
 use gateway_api::gateway_api::references::SecretObjectReference;
-use gateway_api::kubernetes::metadata::{Object, ObjectKey, Timestamp};
+use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::kubernetes::secret::{Secret, TLS_SECRET_TYPE};
 use gateway_ir::tls::{ExtensionCertificate, TlsCertificate};
 
@@ -25,7 +26,7 @@ pub(super) struct Termination {
     /// Its certificates, in the order they are referred to.
     pub(super) certificates: Vec<TlsCertificate>,
     /// The DNS names of the certificates that can be inspected.
-    pub(super) dns_names: Vec<String>,
+    pub(super) dns_names: Arc<[String]>,
     /// Whether a certificate comes from an SDS server or an extension server, so that its names are unknown.
     pub(super) has_sds_certificate: bool,
     /// When (Unix seconds) this result may become stale.
@@ -77,7 +78,7 @@ pub(super) fn check(
 
 /// A resolved certificateRef.
 enum ResolvedCertificate<'a> {
-    Certificate(ObjectKey, &'a Secret),
+    Certificate(ObjectKey, &'a Arc<Secret>),
     /// A certificate that the agent never sees.
     External(Box<TlsCertificate>),
 }
@@ -98,7 +99,10 @@ fn terminate(
         return Termination::default();
     }
 
-    let mut collector = CertificateCollector::default();
+    let mut collector = CertificateCollector {
+        has_several: config.certificate_refs.len() > 1,
+        ..CertificateCollector::default()
+    };
     let mut refused: Vec<Diagnostic> = Vec::new();
     for (index, reference) in config.certificate_refs.iter().enumerate() {
         if let Err(fault) = collector.add(view, referrer, reference) {
@@ -117,6 +121,8 @@ fn terminate(
 #[derive(Default)]
 struct CertificateCollector {
     termination: Termination,
+    /// Whether the listener refers to several certificates, which may be for the same domain.
+    has_several: bool,
     /// The key algorithms and domains of the certificates from Secrets.
     served_domains: BTreeSet<(&'static str, String)>,
     /// The names of the certificates from SDS servers and extension servers.
@@ -132,7 +138,7 @@ impl CertificateCollector {
         reference: &SecretObjectReference,
     ) -> Result<(), Diagnostic> {
         match resolve(view, referrer, reference)? {
-            ResolvedCertificate::Certificate(key, secret) => self.add_secret(&key, secret, view.now()),
+            ResolvedCertificate::Certificate(key, secret) => self.add_secret(view, &key, secret),
             ResolvedCertificate::External(certificate) => {
                 self.termination.has_sds_certificate = true;
                 if self.external_names.insert(certificate.name.clone()) {
@@ -143,9 +149,14 @@ impl CertificateCollector {
         }
     }
 
-    fn add_secret(&mut self, key: &ObjectKey, secret: &Secret, now: Option<Timestamp>) -> Result<(), Diagnostic> {
+    fn add_secret(
+        &mut self,
+        view: &TrackedResources<'_>,
+        key: &ObjectKey,
+        secret: &Arc<Secret>,
+    ) -> Result<(), Diagnostic> {
         let termination = &mut self.termination;
-        let serving = match certificates::serving(secret, &key.to_string(), now) {
+        let serving = match view.serving_certificate(key, secret) {
             Ok(serving) => serving,
             Err(error) => {
                 termination.expires_at = earliest(termination.expires_at, error.valid_from);
@@ -155,7 +166,9 @@ impl CertificateCollector {
         };
         termination.expires_at = earliest(termination.expires_at, serving.expires_at);
 
-        if let Some(domain) = certificates::duplicate_domain(&serving, &mut self.served_domains) {
+        if self.has_several
+            && let Some(domain) = certificates::duplicate_domain(&serving, &mut self.served_domains)
+        {
             return Err(invalid_certificate_ref(format!(
                 "Secret {key} is for {domain}, and an earlier certificate has the same domain and key type ({}); \
                  remove one of them",
@@ -163,8 +176,13 @@ impl CertificateCollector {
             )));
         }
 
-        termination.dns_names.extend(serving.dns_names);
-        termination.certificates.push(serving.certificate);
+        termination.dns_names = if termination.dns_names.is_empty() {
+            Arc::clone(&serving.dns_names)
+        } else {
+            let names = termination.dns_names.iter().chain(serving.dns_names.iter());
+            names.cloned().collect()
+        };
+        termination.certificates.push(serving.certificate.clone());
         Ok(())
     }
 }
@@ -287,7 +305,7 @@ fn reference_target<'r>(reference: &'r SecretObjectReference, referrer_namespace
 fn check_secret_type<'a>(
     config: &Config,
     key: ObjectKey,
-    secret: &'a Secret,
+    secret: &'a Arc<Secret>,
 ) -> Result<ResolvedCertificate<'a>, Diagnostic> {
     match secret.r#type.as_deref().unwrap_or("Opaque") {
         TLS_SECRET_TYPE => {
@@ -425,7 +443,7 @@ mod tests {
             ["ResolvedRefs PartiallyInvalidCertificateRef tls.certificateRefs[0]"]
         );
         assert_eq!(termination.certificates.len(), 1);
-        assert_eq!(termination.dns_names, ["a.example.com"]);
+        assert_eq!(*termination.dns_names, ["a.example.com"]);
     }
 
     #[test]

@@ -5,8 +5,7 @@ use gateway_api::raw_object::RawKind;
 use gateway_ir::protection::UnreadyListener;
 
 use super::candidate::{GatewayInput, ListenerCandidate};
-use super::parents::ListenerParent;
-use crate::parent::ParentKind;
+use super::parents::{ListenerParent, of_gateway};
 
 /// The IR of an HTTP or HTTPS listener with a hostname, before its routes are known.
 pub(super) fn ir_listener(
@@ -32,13 +31,13 @@ pub(super) fn ir_listener(
 
 /// Whether a ClientTrafficPolicy on the listener, its ListenerSet or its Gateway validates client certificates.
 fn has_client_validation_policy(candidate: &ListenerCandidate<'_>, parents: &[ListenerParent<'_>]) -> bool {
-    for parent in parents {
+    let gateway = of_gateway(parents, candidate.gateway_index).first();
+    for parent in parents.get(candidate.parent_index).into_iter().chain(gateway) {
         let defines_listener = parent.name == *candidate.parent;
-        let is_gateway = parent.name.kind == ParentKind::Gateway && parent.gateway_index == candidate.gateway_index;
         for attached in &parent.attached {
             let applies = match attached.section {
                 Some(section) => defines_listener && section == candidate.listener.name,
-                None => defines_listener || is_gateway,
+                None => true,
             };
             let policy = attached.policy;
             if applies

@@ -182,6 +182,9 @@ pub(crate) fn on_listener(
     listener: &str,
 ) -> Vec<UnstructuredRef> {
     let config = view.config();
+    if !has_policy_kinds(config) {
+        return Vec::new();
+    }
     let mut policies = on_section(config, parent, Some(listener));
     policies.extend(on_section(config, parent, None));
     extend(&mut policies, on_section(config, gateway, None));

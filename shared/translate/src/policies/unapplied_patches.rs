@@ -2,7 +2,7 @@
 //!
 //! The patches are read as written, since an invalid, disabled or quarantined policy has none in the IR.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_api::diagnostic::Diagnostic;
@@ -32,8 +32,13 @@ pub struct PatchScope {
 
 /// The decisions about the EnvoyPatchPolicies of `fleet`.
 pub fn patch_decisions(fleet: &Fleet) -> impl Iterator<Item = &PolicyDecision> {
-    let decisions = fleet.policies.iter();
-    decisions.filter(|decision| decision.policy.kind == RawKind::EnvoyPatchPolicy)
+    let start = fleet
+        .policies
+        .partition_point(|decision| decision.policy.kind < RawKind::EnvoyPatchPolicy);
+    let (_, decisions) = fleet.policies.split_at(start);
+    decisions
+        .iter()
+        .take_while(|decision| decision.policy.kind == RawKind::EnvoyPatchPolicy)
 }
 
 /// Why the policy of `decision` isn't applied: it isn't accepted, or one of its patches failed.
@@ -48,10 +53,19 @@ pub fn patch_fault<'d>(decision: &'d PolicyDecision, results: &'d [PatchResult])
 /// The scope of each policy of `fleet` that isn't applied.
 pub(crate) fn unapplied_patches(resources: &Resources, fleet: &Fleet, results: &[PatchResult]) -> Vec<PatchScope> {
     let mut scopes = Vec::new();
+    if patch_decisions(fleet).next().is_none() {
+        return scopes;
+    }
+    let mut has_failed: BTreeMap<(&str, &str), bool> = BTreeMap::new();
+    for result in results {
+        let key = (result.namespace.as_str(), result.name.as_str());
+        has_failed.entry(key).or_insert(result.fault.is_some());
+    }
+
     for decision in patch_decisions(fleet) {
-        if patch_fault(decision, results).is_some()
-            && let Some(policy) = resources.raw_objects().with_id(&decision.policy)
-        {
+        let key = &decision.policy.key;
+        let is_unapplied = !decision.faults.is_empty() || has_failed.get(&(&*key.namespace, &*key.name)) == Some(&true);
+        if is_unapplied && let Some(policy) = resources.raw_objects().with_id(&decision.policy) {
             scopes.push(PatchScope::of(policy, fleet));
         }
     }
@@ -119,6 +133,9 @@ impl PatchScope {
 
     /// Whether a patch is for a cluster that is named after this object.
     fn has_cluster_of(&self, kind: &str, key: &ObjectKey) -> bool {
+        if self.clusters.is_empty() {
+            return false;
+        }
         let prefix = format!("{}/{key}/", kind.to_lowercase());
         self.clusters.iter().any(|name| name.starts_with(&prefix))
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_api::gateway_api::references::ParentReference;
-use gateway_api::kubernetes::metadata::{ObjectKey, ObjectMeta};
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey, ObjectMeta};
 
 use crate::attachment::{AttachingRoute, parent_outcome};
 use crate::budget::copies::Copies;
@@ -91,7 +91,8 @@ pub fn fragment<'a, T>(
         decisions.push(attacher.decide(index, reference));
     }
 
-    let find_listener = |gateway: &ObjectKey, ir_name: &str| view.attachment(gateway)?.listener(ir_name);
+    let contexts = parent_contexts(view, &decisions);
+    let find_listener = |_: &ObjectKey, ir_name: &str| contexts.iter().find_map(|&context| context.listener(ir_name));
     cluster_variants::separate(&mut decisions, find_listener);
 
     let mut policies = route_policies.decisions(names, &decisions, find_listener);
@@ -116,6 +117,19 @@ pub fn fragment<'a, T>(
     }
 }
 
+/// The contexts with the listeners of those `parents` that are ours.
+fn parent_contexts<'a>(view: &TrackedResources<'a>, parents: &[ParentDecision]) -> Vec<&'a Arc<GatewayContext>> {
+    let mut contexts = Vec::new();
+    for decision in parents {
+        if let ParentOutcome::Ours { parent, gateway, .. } = &decision.outcome
+            && let Some(context) = view.parent_context(gateway, parent)
+        {
+            contexts.push(context);
+        }
+    }
+    contexts
+}
+
 /// The `rules` argument of [`fragment`].
 type TranslateRules<'t, 'a, T> = &'t dyn Fn(&RouteScope<'_, 'a>) -> TranslatedRules<T>;
 /// The `place` argument of [`fragment`].
@@ -129,12 +143,12 @@ struct Attacher<'t, 'a, T> {
     extension_policies: &'t ExtensionServerPolicies<'a>,
     translate_rules: TranslateRules<'t, 'a, T>,
     place: PlaceRules<'t, T>,
-    cache: Vec<CachedRules<'a, T>>,
+    cache: Vec<CachedRules<T>>,
 }
 
 /// A route's rules as translated for one Gateway and one set of routing types.
-struct CachedRules<'a, T> {
-    gateway: Option<&'a Arc<GatewayContext>>,
+struct CachedRules<T> {
+    gateway: Option<ObjectKey>,
     routing: Routing,
     rules: TranslatedRules<T>,
     copies: Copies,
@@ -188,7 +202,7 @@ impl<'a, T> Attacher<'_, 'a, T> {
         let names = self.route.rules;
         // If no listener allows the route, only its faults are needed, and those are found without a Gateway.
         let gateway = if listeners.iter().any(|decision| is_allowed(&decision.outcome)) {
-            self.view.attachment(gateway_key)
+            self.view.parent_context(gateway_key, parent)
         } else {
             None
         };
@@ -268,10 +282,10 @@ impl<'a, T> Attacher<'_, 'a, T> {
         &mut self,
         gateway: Option<&'a Arc<GatewayContext>>,
         routing: Routing,
-    ) -> Option<&mut CachedRules<'a, T>> {
-        let is_match = |cached: &CachedRules<'a, T>| {
-            cached.gateway.map(Arc::as_ptr) == gateway.map(Arc::as_ptr) && cached.routing == routing
-        };
+    ) -> Option<&mut CachedRules<T>> {
+        // Rules don't depend on listeners, so the parents of one Gateway share them.
+        let gateway_key = gateway.map(|context| context.gateway.key());
+        let is_match = |cached: &CachedRules<T>| cached.gateway == gateway_key && cached.routing == routing;
         if let Some(index) = self.cache.iter().position(is_match) {
             return self.cache.get_mut(index);
         }
@@ -287,7 +301,7 @@ impl<'a, T> Attacher<'_, 'a, T> {
         };
         let rules = (self.translate_rules)(&scope);
         self.cache.push(CachedRules {
-            gateway,
+            gateway: gateway_key,
             routing,
             rules,
             copies: Copies::new(self.route.kind, self.view.meter().take_rules()),

@@ -4,6 +4,7 @@
 //! it.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_api::kubernetes::secret::Secret;
@@ -48,7 +49,7 @@ pub(crate) struct ServingCertificate {
     /// The certificate in IR form.
     pub(crate) certificate: TlsCertificate,
     /// The DNS names among the leaf's alternative names, in order.
-    pub(crate) dns_names: Vec<String>,
+    pub(crate) dns_names: Arc<[String]>,
     /// The leaf's domains: its DNS names, or else its common name.
     pub(crate) domains: Vec<String>,
     /// The leaf's key algorithm.
@@ -123,7 +124,7 @@ pub(crate) fn serving(
             private_key: PrivateBytes::from(pem_blocks::encode(&[key]).into_bytes()),
             ocsp_staple: Bytes::from(staple),
         },
-        dns_names,
+        dns_names: dns_names.into(),
         domains,
         algorithm: algorithm(&leaf),
         expires_at: Some(first_expiry),
@@ -357,7 +358,7 @@ pub(crate) mod tests {
         let secret = secret("tls", &["a.example.com", "b.example.com"]);
         let serving = serving(&secret, "infra/tls", at("2025-01-01T00:00:00Z")).unwrap();
         assert_eq!(serving.certificate.name, "infra/tls");
-        assert_eq!(serving.dns_names, ["a.example.com", "b.example.com"]);
+        assert_eq!(*serving.dns_names, ["a.example.com", "b.example.com"]);
         assert_eq!(serving.algorithm, "ECDSA");
         assert_eq!(
             serving.expires_at,

@@ -1,6 +1,7 @@
 //! Reads TLS certificates, keys and CAs from Secrets and ConfigMaps.
 
 pub(super) mod ca_certificates;
+pub(super) mod certificate_cache;
 pub(super) mod certificates;
 mod der;
 pub(super) mod frontend_validation;

@@ -6,16 +6,19 @@ use std::sync::Arc;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::raw_object::{PolicyTarget, RawId, RawKind, RawObject, TargetKind};
 use imbl::ordmap::DiffItem;
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::gateways::named_envoy_proxies;
 use super::object::{Statuses, live_of};
-use super::refused_rules;
 use super::subjects::{StatusSubject, StatusSubjectKind};
-use crate::decision::ParentDecision;
+use super::{overrides, refused_rules};
+use crate::decision::RouteFragment;
 use crate::engine::assembly::{ListenerSummary, RouteId};
-use crate::fleets::fleet::Fleet;
-use crate::policies::attachment::decision::PolicyDecision;
+use crate::fleets::fleet::{Fleet, GatewayContext, ListenerContext};
+use crate::parent::{Parent, ParentKind};
+use crate::policies::attachment::applied::KINDS;
+use crate::policies::attachment::decision::{PolicyDecision, decisions_for};
+use crate::policies::unapplied_patches::PatchScope;
 use crate::translate::Translation;
 
 impl Statuses<'_> {
@@ -29,8 +32,9 @@ impl Statuses<'_> {
         let mut changed = BTreeSet::new();
         self.add_changed_routes(before, &mut changed);
         self.add_routes_with_changed_overlaps(before, &mut changed);
-        self.add_changed_gateways(before, &mut changed);
-        self.add_changed_listener_sets(before, &mut changed);
+        let recounted = listeners_with_changed_route_count(before.translation, self.translation);
+        self.add_changed_gateways(before, &recounted, &mut changed);
+        self.add_changed_listener_sets(before, &recounted, &mut changed);
         self.add_changed_classes(before, &mut changed);
         self.add_changed_envoy_proxies(before, &mut changed);
         self.add_changed_backends(before, &mut changed);
@@ -41,13 +45,14 @@ impl Statuses<'_> {
 
     /// Adds the Gateways and routes for which a patch began or ceased to be unapplied.
     fn add_subjects_of_changed_patches(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
-        let mut scopes = Vec::new();
+        let mut scopes: Vec<PatchScope> = Vec::new();
         for (ir_key, fleet) in &self.translation.fleets {
             let old = before.unapplied_patches(ir_key);
             let new = self.unapplied_patches(ir_key);
             if old != new {
                 changed.extend(gateways_of(fleet));
-                scopes.extend(old.into_iter().chain(new));
+                scopes.extend(old.iter().filter(|scope| !new.contains(scope)).cloned());
+                scopes.extend(new.iter().filter(|scope| !old.contains(scope)).cloned());
             }
         }
         for scope in scopes {
@@ -98,20 +103,28 @@ impl Statuses<'_> {
         }
     }
 
-    /// Adds the Gateways whose fleet was retranslated or changed its live state, or whose listeners' attached route
-    /// counts changed.
-    fn add_changed_gateways(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
+    /// Adds the Gateways that were translated differently, whose fleet changed its live state, or that have a `recounted`
+    /// listener.
+    fn add_changed_gateways(
+        &self,
+        before: &Statuses<'_>,
+        recounted: &FxHashSet<Arc<str>>,
+        changed: &mut BTreeSet<StatusSubject>,
+    ) {
         let old = before.translation;
         let new = self.translation;
-        for fleet in retranslated_fleets(old, new).chain(retranslated_fleets(new, old)) {
-            changed.extend(gateways_of(fleet));
-        }
+        add_retranslated_gateways(old, new, changed);
+        add_retranslated_gateways(new, old, changed);
 
-        let recounted = listeners_with_changed_route_count(old, new);
         for (ir_key, fleet) in &new.fleets {
             let is_held_differently = before.held.get(ir_key) != self.held.get(ir_key);
-            if is_held_differently || self.live_state_differs(before, fleet) || has_listener_among(fleet, &recounted) {
+            if is_held_differently || self.live_state_differs(before, fleet) {
                 changed.extend(gateways_of(fleet));
+            }
+            for context in &fleet.gateways {
+                if has_listener_among(&context.listeners, recounted) {
+                    changed.insert(gateway_subject(context));
+                }
             }
         }
     }
@@ -129,13 +142,25 @@ impl Statuses<'_> {
         }
     }
 
-    /// Adds the ListenerSets that changed, or whose Gateway is already in `changed`.
-    fn add_changed_listener_sets(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
+    /// Adds the ListenerSets that changed, and those that differ at a Gateway that is already in `changed`.
+    fn add_changed_listener_sets(
+        &self,
+        before: &Statuses<'_>,
+        recounted: &FxHashSet<Arc<str>>,
+        changed: &mut BTreeSet<StatusSubject>,
+    ) {
         let mut keys = Vec::new();
         for subject in changed.iter() {
-            if subject.kind == StatusSubjectKind::Gateway {
-                for set in self.resources.listener_sets_of(&subject.key) {
-                    keys.push(set.key());
+            if subject.kind != StatusSubjectKind::Gateway {
+                continue;
+            }
+            match (before.gateway_context(&subject.key), self.gateway_context(&subject.key)) {
+                (Some(old), Some(new)) if old.failed.is_some() == new.failed.is_some() => {
+                    keys.extend(differing_listener_sets(old, new, recounted));
+                }
+                _ => {
+                    let sets = self.resources.listener_sets_of(&subject.key);
+                    keys.extend(sets.into_iter().map(|set| set.key()));
                 }
             }
         }
@@ -203,7 +228,7 @@ impl Statuses<'_> {
         }
     }
 
-    /// Adds the policies that changed, and those with a decision in a fleet or route that was retranslated.
+    /// Adds the policies that changed, those whose decisions changed, and those that these may override.
     fn add_changed_policies(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
         let old_objects = before.resources.raw_objects();
         let new_objects = self.resources.raw_objects();
@@ -223,17 +248,107 @@ impl Statuses<'_> {
 
         let old = before.translation;
         let new = self.translation;
-        add_policies_of_changed_routes(old, new, changed);
-        for fleet in retranslated_fleets(old, new).chain(retranslated_fleets(new, old)) {
-            add_decided_policies(&fleet.policies, changed);
+        let mut parents = FxHashSet::default();
+        add_policies_of_changed_routes(old, new, &mut parents, changed);
+        add_policies_of_changed_fleets(old, new, &mut parents, changed);
+        add_policies_of_changed_fleets(new, old, &mut parents, changed);
+        // A ListenerSet may have moved to a merged Gateway, with the same decisions.
+        for change in before.resources.listener_sets().changes(self.resources.listener_sets()) {
+            parents.insert(Parent::listener_set(change.key.clone()));
+        }
+        self.add_policies_above(before, &parents, changed);
+    }
+
+    /// Adds the policies on `parents` and on their Gateways, whose statuses list what overrides them.
+    fn add_policies_above(
+        &self,
+        before: &Statuses<'_>,
+        parents: &FxHashSet<Parent>,
+        changed: &mut BTreeSet<StatusSubject>,
+    ) {
+        let mut gateways = BTreeSet::new();
+        for parent in parents {
+            if parent.kind == ParentKind::Gateway {
+                gateways.insert(parent.key.clone());
+                continue;
+            }
+            for resources in [before.resources, self.resources] {
+                let set = resources.listener_sets().get(&parent.key);
+                gateways.extend(set.and_then(|set| set.gateway()));
+            }
+        }
+
+        let mut ir_keys = BTreeSet::new();
+        let mut targets = FxHashSet::default();
+        for parent in parents {
+            targets.insert((parent.kind.kind(), &*parent.key.namespace, &*parent.key.name));
+        }
+        for key in &gateways {
+            targets.insert((ParentKind::Gateway.kind(), &*key.namespace, &*key.name));
+            if let Some(context) = self.gateway_context(key) {
+                ir_keys.insert(&context.ir_key);
+            }
+        }
+
+        for fleet in ir_keys
+            .into_iter()
+            .filter_map(|ir_key| self.translation.fleets.get(ir_key))
+        {
+            for PolicyDecision { policy, ancestor, .. } in &fleet.policies {
+                let namespace = ancestor.namespace.as_deref().unwrap_or_default();
+                if KINDS.contains(&policy.kind)
+                    && targets.contains(&(ancestor.kind(), namespace, ancestor.name.as_str()))
+                {
+                    changed.insert(policy_subject(policy));
+                }
+            }
         }
     }
 }
 
-/// Adds the policies that a retranslated route decided about. Also adds the policies of that route's fleets, whose
-/// statuses list the routes that have their own policies.
-fn add_policies_of_changed_routes(old: &Translation, new: &Translation, changed: &mut BTreeSet<StatusSubject>) {
-    let mut ir_keys: BTreeSet<&Arc<str>> = BTreeSet::new();
+/// Adds the Gateways of `translation` that `other` lacks, or has with another context.
+fn add_retranslated_gateways(translation: &Translation, other: &Translation, changed: &mut BTreeSet<StatusSubject>) {
+    for fleet in retranslated_fleets(translation, other) {
+        let kept: FxHashSet<*const GatewayContext> = match other.fleets.get(&fleet.ir_key) {
+            Some(other_fleet) => other_fleet.gateways.iter().map(Arc::as_ptr).collect(),
+            None => FxHashSet::default(),
+        };
+        for context in &fleet.gateways {
+            if !kept.contains(&Arc::as_ptr(context)) {
+                changed.insert(gateway_subject(context));
+            }
+        }
+    }
+}
+
+/// The ListenerSets that only one version of a Gateway has, whose listeners differ, or that have a `recounted` listener.
+fn differing_listener_sets(
+    old: &GatewayContext,
+    new: &GatewayContext,
+    recounted: &FxHashSet<Arc<str>>,
+) -> Vec<ObjectKey> {
+    let mut earlier: FxHashMap<Parent, &[ListenerContext]> = old.listeners_by_parent().into_iter().collect();
+    let mut differing = Vec::new();
+    for (parent, listeners) in new.listeners_by_parent() {
+        let is_same = earlier
+            .remove(&parent)
+            .is_some_and(|earlier| std::ptr::eq(earlier, listeners) || earlier == listeners);
+        if !is_same || has_listener_among(listeners, recounted) {
+            differing.push(parent);
+        }
+    }
+    differing.extend(earlier.into_keys());
+    differing.retain(|parent| parent.kind == ParentKind::ListenerSet);
+    differing.into_iter().map(|parent| parent.key).collect()
+}
+
+/// Adds the policies about which a route decided differently, and adds the parents of such a route to `parents`.
+fn add_policies_of_changed_routes(
+    old: &Translation,
+    new: &Translation,
+    parents: &mut FxHashSet<Parent>,
+    changed: &mut BTreeSet<StatusSubject>,
+) {
     for item in old.routes.diff(&new.routes) {
         let (fragment, replaced) = match item {
             DiffItem::Add(_, fragment) | DiffItem::Remove(_, fragment) => (fragment, None),
@@ -242,24 +357,58 @@ fn add_policies_of_changed_routes(old: &Translation, new: &Translation, changed:
                 new: (_, fragment),
             } => (fragment, Some(replaced)),
         };
-        for version in std::iter::once(fragment).chain(replaced) {
-            if !version.policies.is_empty() {
-                add_decided_policies(&version.policies, changed);
-                ir_keys.extend(version.parents.iter().filter_map(ParentDecision::ir_key));
-            }
+        if let Some(replaced) = replaced
+            && replaced.policies == fragment.policies
+            && overrides::has_same_effect(replaced, fragment)
+        {
+            continue;
         }
-    }
-
-    for ir_key in ir_keys {
-        if let Some(fleet) = new.fleets.get(ir_key) {
-            add_decided_policies(&fleet.policies, changed);
+        for version in std::iter::once(fragment).chain(replaced) {
+            add_policies_of_route(version, parents, changed);
         }
     }
 }
 
-fn add_decided_policies(decisions: &[PolicyDecision], changed: &mut BTreeSet<StatusSubject>) {
-    for decision in decisions {
+fn add_policies_of_route(
+    route: &RouteFragment,
+    parents: &mut FxHashSet<Parent>,
+    changed: &mut BTreeSet<StatusSubject>,
+) {
+    if route.policies.is_empty() {
+        return;
+    }
+    for decision in &route.policies {
         changed.insert(policy_subject(&decision.policy));
+    }
+    for (parent, gateway) in route.parents.iter().filter_map(overrides::resolved) {
+        parents.insert(parent.clone());
+        parents.insert(Parent::gateway(gateway.clone()));
+    }
+}
+
+/// Adds the policies about which a fleet of `translation` decided differently than in `other`, and adds their
+/// ancestors to `parents`.
+fn add_policies_of_changed_fleets(
+    translation: &Translation,
+    other: &Translation,
+    parents: &mut FxHashSet<Parent>,
+    changed: &mut BTreeSet<StatusSubject>,
+) {
+    for fleet in retranslated_fleets(translation, other) {
+        let other_fleet = other.fleets.get(&fleet.ir_key);
+        let other_decisions = other_fleet.map(|fleet| fleet.policies.as_slice()).unwrap_or_default();
+        for decisions in fleet.policies.chunk_by(|decision, next| decision.policy == next.policy) {
+            if let Some(PolicyDecision { policy, .. }) = decisions.first()
+                && decisions != decisions_for(other_decisions, policy)
+            {
+                changed.insert(policy_subject(policy));
+                parents.extend(
+                    decisions
+                        .iter()
+                        .filter_map(|decision| Parent::from_reference(&decision.ancestor, "")),
+                );
+            }
+        }
     }
 }
 
@@ -307,10 +456,9 @@ fn attached_routes(translation: &Translation, listener: &str) -> i32 {
         .map_or(0, |summary| summary.attached)
 }
 
-/// Whether the fleet has a listener with one of these IR names.
-fn has_listener_among(fleet: &Fleet, ir_names: &FxHashSet<Arc<str>>) -> bool {
-    let mut listeners = fleet.gateways.iter().flat_map(|context| &context.listeners);
-    !ir_names.is_empty() && listeners.any(|listener| ir_names.contains(&listener.ir_name))
+/// Whether one of the `listeners` has one of these IR names.
+fn has_listener_among(listeners: &[ListenerContext], ir_names: &FxHashSet<Arc<str>>) -> bool {
+    !ir_names.is_empty() && listeners.iter().any(|listener| ir_names.contains(&listener.ir_name))
 }
 
 /// Whether no fleet was retranslated.
@@ -335,10 +483,11 @@ fn retranslated_fleets<'t>(translation: &'t Translation, other: &'t Translation)
 }
 
 fn gateways_of(fleet: &Fleet) -> impl Iterator<Item = StatusSubject> {
-    fleet
-        .gateways
-        .iter()
-        .map(|context| StatusSubject::new(StatusSubjectKind::Gateway, context.gateway.key()))
+    fleet.gateways.iter().map(|context| gateway_subject(context))
+}
+
+fn gateway_subject(context: &GatewayContext) -> StatusSubject {
+    StatusSubject::new(StatusSubjectKind::Gateway, context.gateway.key())
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use crate::engine::assembly::ListenerSummary;
 use crate::fleets::classes::ClassDecision;
 use crate::fleets::envoy_proxy::INVALID_PARAMETERS;
 use crate::fleets::fleet::{GatewayContext, ListenerContext, RouteGroupKind};
-use crate::parent::Parent;
+use crate::parent::ParentKind;
 
 const ACCEPTED: &str = "Accepted";
 const LISTENERS_NOT_VALID: &str = "ListenersNotValid";
@@ -64,9 +64,8 @@ pub fn gateway_status(context: &GatewayContext, found: &BTreeMap<Arc<str>, Liste
 /// How many of the Gateway's ListenerSets have an accepted listener; `None` instead of 0.
 fn attached_listener_sets(context: &GatewayContext) -> Option<i32> {
     let mut count = 0;
-    for key in &context.listener_sets {
-        let set = Parent::listener_set(key.clone());
-        if context.listeners_of(&set).iter().any(is_accepted) {
+    for (parent, listeners) in context.listeners_by_parent() {
+        if parent.kind == ParentKind::ListenerSet && listeners.iter().any(is_accepted) {
             count += 1;
         }
     }
@@ -269,6 +268,7 @@ mod tests {
 
     use super::*;
     use crate::fleets::fleet::AllowedNamespaces;
+    use crate::parent::Parent;
 
     fn listener(name: &str, accepted: bool) -> ListenerContext {
         let json = format!(r#"{{"name":"{name}","port":80,"protocol":"HTTP"}}"#);

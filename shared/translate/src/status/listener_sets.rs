@@ -10,11 +10,12 @@ use gateway_api::gateway_api::gateway::listener_set::{ListenerSet, ListenerSetSt
 use gateway_api::kubernetes::condition::Condition;
 use gateway_api::kubernetes::metadata::Object;
 use gateway_api::status::{false_condition, is_true, true_condition};
+use gateway_resources::Resources;
 
 use super::gateways::listener_statuses;
 use crate::engine::assembly::ListenerSummary;
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
-use crate::parent::Parent;
+use crate::parent::{Parent, ParentKind};
 
 const ACCEPTED: &str = "Accepted";
 const PROGRAMMED: &str = "Programmed";
@@ -39,7 +40,38 @@ pub fn listener_set_status(
         return rejected_status("NotAllowed", &message, generation);
     }
 
-    let listeners = context.listeners_of(&parent);
+    attached_status(context.listeners_of(&parent), found, generation)
+}
+
+/// Like [`listener_set_status`], but it finds the listeners by their ListenerSet's age, without a scan.
+pub(super) fn listener_set_status_in(
+    resources: &Resources,
+    set: &ListenerSet,
+    context: &GatewayContext,
+    found: &BTreeMap<Arc<str>, ListenerSummary>,
+) -> ListenerSetStatus {
+    let parent = Parent::listener_set(set.key());
+    let start = context.listeners.partition_point(|listener| {
+        let other = &listener.parent;
+        let other_set = resources.listener_sets().get(&other.key);
+        let created = other_set.and_then(|other_set| other_set.metadata.creation_timestamp);
+        other.kind == ParentKind::Gateway || (created, &other.key) < (set.metadata.creation_timestamp, &parent.key)
+    });
+    let (_, rest) = context.listeners.split_at(start);
+    let count = rest.iter().take_while(|listener| listener.parent == parent).count();
+    if count == 0 {
+        return listener_set_status(set, context, found);
+    }
+    let (listeners, _) = rest.split_at(count);
+    attached_status(listeners, found, set.metadata.generation)
+}
+
+/// The status of a ListenerSet that is attached to its Gateway, and has these `listeners` there.
+fn attached_status(
+    listeners: &[ListenerContext],
+    found: &BTreeMap<Arc<str>, ListenerSummary>,
+    generation: i64,
+) -> ListenerSetStatus {
     ListenerSetStatus {
         conditions: vec![
             summary_condition(ACCEPTED, listeners, generation),

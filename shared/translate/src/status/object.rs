@@ -19,7 +19,7 @@ use serde_json::{Map, Value};
 
 use super::backend::backend_status;
 use super::gateways::{envoy_proxy_status, gateway_class_status, gateway_status, named_envoy_proxies};
-use super::listener_sets::listener_set_status;
+use super::listener_sets::listener_set_status_in;
 use super::routes::{add_policies_enforced, route_status, unapplied_patches_condition};
 use super::subjects::{StatusSubject, StatusSubjectKind};
 use super::supported_features::supported_features;
@@ -171,7 +171,7 @@ impl Statuses<'_> {
         match kind {
             StatusSubjectKind::GatewayClass => self.gateway_class(key),
             StatusSubjectKind::EnvoyProxy => self.envoy_proxy(key),
-            StatusSubjectKind::Gateway => Some(value(&self.gateway(self.translation.gateway(key)?))),
+            StatusSubjectKind::Gateway => Some(value(&self.gateway(self.gateway_context(key)?))),
             StatusSubjectKind::ListenerSet => self.listener_set(key),
             StatusSubjectKind::Route(kind) => Some(value(&self.route(self.fragment(*kind, key)?)?)),
             StatusSubjectKind::Backend => {
@@ -192,10 +192,41 @@ impl Statuses<'_> {
     /// - It lists the parents whose entries must be left unchanged: our failed Gateways keep their fleets, so routes
     ///   keep their previous status under them.
     pub fn desired_status(&self, subject: &StatusSubject) -> DesiredStatus {
+        self.desired(subject, |ir_key| Cow::Owned(self.unapplied_patches(ir_key)))
+    }
+
+    /// The EnvoyPatchPolicies that fleets are served without, by IR key.
+    #[doc(hidden)]
+    pub fn unapplied_patches_by_fleet(&self) -> BTreeMap<Arc<str>, Vec<PatchScope>> {
+        let mut by_fleet = BTreeMap::new();
+        for (ir_key, fleet) in &self.translation.fleets {
+            let scopes = unapplied_patches(self.resources, fleet, &self.served.patched);
+            if !scopes.is_empty() {
+                by_fleet.insert(Arc::clone(ir_key), scopes);
+            }
+        }
+        by_fleet
+    }
+
+    /// Like [`Self::desired_status`], for a caller that has many subjects and keeps
+    /// [`Self::unapplied_patches_by_fleet`].
+    #[doc(hidden)]
+    pub fn desired_status_with(
+        &self,
+        subject: &StatusSubject,
+        unapplied: &BTreeMap<Arc<str>, Vec<PatchScope>>,
+    ) -> DesiredStatus {
+        self.desired(subject, |ir_key| {
+            Cow::Borrowed(unapplied.get(ir_key).map(Vec::as_slice).unwrap_or_default())
+        })
+    }
+
+    /// `unapplied` gives the patches that a fleet is served without.
+    fn desired<'p>(&self, subject: &StatusSubject, unapplied: impl Fn(&str) -> Cow<'p, [PatchScope]>) -> DesiredStatus {
         let mut desired = DesiredStatus::default();
         let StatusSubjectKind::Route(kind) = subject.kind else {
             desired.status = match subject.kind {
-                StatusSubjectKind::Gateway => self.desired_gateway(&subject.key),
+                StatusSubjectKind::Gateway => self.desired_gateway(&subject.key, &unapplied),
                 _ => self.of(subject),
             };
             return desired;
@@ -205,7 +236,7 @@ impl Statuses<'_> {
         };
 
         if let Some(mut status) = self.route(fragment) {
-            add_policies_enforced(&mut status, fragment, |ir_key| self.unapplied_patches(ir_key));
+            add_policies_enforced(&mut status, fragment, unapplied);
             desired.status = Some(value(&status));
         }
         for parent in &fragment.parents {
@@ -235,7 +266,21 @@ impl Statuses<'_> {
     fn envoy_proxy(&self, key: &ObjectKey) -> Option<Value> {
         let classes = self.translation.classes.values();
         let found = self.resources.envoy_proxies().get(key);
-        let status = envoy_proxy_status(key, found, classes, self.translation.gateway_contexts())?;
+        let mut of_classes = self
+            .translation
+            .classes
+            .values()
+            .filter_map(|class| class.envoy_proxy.as_ref());
+        if of_classes.any(|proxy| proxy.key() == *key) {
+            let status = envoy_proxy_status(key, found, classes, self.translation.gateway_contexts())?;
+            return Some(value(&status));
+        }
+
+        // Only an unmerged Gateway in its namespace can refer to it.
+        let prefix = format!("{}/", key.namespace);
+        let later_fleets = self.translation.fleets.range(Arc::<str>::from(prefix.as_str())..);
+        let fleets = later_fleets.take_while(|(ir_key, _)| ir_key.starts_with(&prefix));
+        let status = envoy_proxy_status(key, found, classes, fleets.flat_map(|(_, fleet)| &fleet.gateways))?;
         Some(value(&status))
     }
 
@@ -247,10 +292,15 @@ impl Statuses<'_> {
         }
     }
 
-    fn desired_gateway(&self, key: &ObjectKey) -> Option<Value> {
-        let context = self.translation.gateway(key)?;
-        let mut scopes = self.unapplied_patches(&context.ir_key);
-        scopes.retain(|scope| scope.has_gateway(key));
+    /// One Gateway of ours.
+    pub(super) fn gateway_context(&self, key: &ObjectKey) -> Option<&Arc<GatewayContext>> {
+        self.translation.gateway_in(self.resources, key)
+    }
+
+    fn desired_gateway<'p>(&self, key: &ObjectKey, unapplied: impl Fn(&str) -> Cow<'p, [PatchScope]>) -> Option<Value> {
+        let context = self.gateway_context(key)?;
+        let in_fleet = unapplied(&context.ir_key);
+        let scopes: Vec<&PatchScope> = in_fleet.iter().filter(|scope| scope.has_gateway(key)).collect();
         let mut status = self.gateway(context);
         let generation = context.gateway.metadata.generation;
         status
@@ -270,8 +320,9 @@ impl Statuses<'_> {
 
     fn listener_set(&self, key: &ObjectKey) -> Option<Value> {
         let set = self.resources.listener_sets().get(key)?;
-        let context = self.translation.gateway(&set.gateway()?)?;
-        Some(value(&listener_set_status(set, context, &self.translation.listeners)))
+        let context = self.gateway_context(&set.gateway()?)?;
+        let status = listener_set_status_in(self.resources, set, context, &self.translation.listeners);
+        Some(value(&status))
     }
 
     fn fragment(&self, kind: RouteKind, key: &ObjectKey) -> Option<&RouteFragment> {

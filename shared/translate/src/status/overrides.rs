@@ -1,21 +1,18 @@
 //! The `Merged` and `Overridden` conditions of a policy on a Gateway, ListenerSet or listener. More specific policies of
 //! the same kind cause them.
 
-use std::collections::BTreeSet;
-
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::condition::Condition;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{RawId, RawKind};
 use gateway_api::status::true_condition;
-use gateway_resources::Resources;
+use gateway_resources::{LookupKey, LookupKind, Resources};
 
 use crate::decision::{ParentDecision, ParentOutcome, RouteFragment};
-use crate::engine::assembly::RouteId;
 use crate::fleets::fleet::Fleet;
 use crate::parent::{Parent, ParentKind};
 use crate::policies::attachment::applied::KINDS;
-use crate::policies::attachment::decision::PolicyDecision;
+use crate::policies::attachment::decision::{PolicyDecision, decisions_for};
 use crate::policies::attachment::spec::INVALID;
 use crate::translate::Translation;
 
@@ -111,17 +108,12 @@ fn routes_with_own_policy<'t>(
     kind: RawKind,
     target: &Target<'_>,
 ) -> Vec<&'t RouteFragment> {
-    let deciding_routes: BTreeSet<&RouteId> = translation.policies.routes(kind).collect();
     let mut routes = Vec::new();
-    for id in deciding_routes {
+    for id in translation.policies.routes_below(&target.parent, kind) {
         let Some(route) = translation.routes.get(id) else {
             continue;
         };
-        let has_own_policy = route
-            .policies
-            .iter()
-            .any(|decision| decision.policy.kind == kind && !decision.is_about_backend);
-        if has_own_policy && route.parents.iter().any(|parent| target.covers_reference(parent)) {
+        if route.parents.iter().any(|parent| target.covers_reference(parent)) {
             routes.push(route.as_ref());
         }
     }
@@ -130,13 +122,50 @@ fn routes_with_own_policy<'t>(
 
 /// Whether a valid policy of the route is merged with `policy` at some listener below `target`.
 fn is_merged_with(route: &RouteFragment, policy: &RawId, target: &Target<'_>) -> bool {
-    let listeners = route
-        .parents
+    let covered = route.parents.iter().filter(|parent| target.covers_reference(parent));
+    covered.flat_map(merged_policies).any(|merged| merged == policy)
+}
+
+/// The policies with which valid policies of a route are merged under one parentRef.
+fn merged_policies(parent: &ParentDecision) -> impl Iterator<Item = &RawId> {
+    let effective_policies = parent
+        .listeners()
         .iter()
-        .filter(|parent| target.covers_reference(parent))
-        .flat_map(ParentDecision::listeners);
-    let mut effective_policies = listeners.flat_map(|listener| &listener.policies).flatten();
-    effective_policies.any(|applied| applied.merged_with.as_ref() == Some(policy) && applied.faults.is_empty())
+        .flat_map(|listener| &listener.policies)
+        .flatten();
+    effective_policies
+        .filter(|applied| applied.faults.is_empty())
+        .filter_map(|applied| applied.merged_with.as_ref())
+}
+
+/// Whether two versions of a route with equal policy decisions cause the same conditions on the policies above it.
+pub(super) fn has_same_effect(old: &RouteFragment, new: &RouteFragment) -> bool {
+    let is_same = |(old, new): (&ParentDecision, &ParentDecision)| {
+        old.parent == new.parent && resolved(old) == resolved(new) && merged_policies(old).eq(merged_policies(new))
+    };
+    old.parents.len() == new.parents.len() && old.parents.iter().zip(&new.parents).all(is_same)
+}
+
+/// The parent that a parentRef names and its Gateway, if they are ours.
+pub(super) const fn resolved(decision: &ParentDecision) -> Option<(&Parent, &ObjectKey)> {
+    match &decision.outcome {
+        ParentOutcome::Ours { parent, gateway, .. } => Some((parent, gateway)),
+        _ => None,
+    }
+}
+
+/// The decisions of `fleet` that may be about targets below `parent`, in order.
+fn decisions_below<'f>(resources: &Resources, fleet: &'f Fleet, parent: &Parent) -> Vec<&'f PolicyDecision> {
+    if parent.kind == ParentKind::Gateway && !resources.listener_sets_of(&parent.key).is_empty() {
+        return fleet.policies.iter().collect();
+    }
+    // Only its listeners are below it, and a policy can target those only by name.
+    let lookup = LookupKey::new(LookupKind::AttachedTo(parent.kind.target()), parent.key.clone());
+    let mut decisions = Vec::new();
+    for policy in resources.raw_objects().looked_up(lookup) {
+        decisions.extend(decisions_for(&fleet.policies, &policy.id));
+    }
+    decisions
 }
 
 /// The names of the listeners and ListenerSets below `target` that have their own policy of this kind.
@@ -147,7 +176,7 @@ fn more_specific_targets(resources: &Resources, fleet: &Fleet, kind: RawKind, ta
         return names;
     }
 
-    for decision in &fleet.policies {
+    for decision in decisions_below(resources, fleet, &target.parent) {
         if decision.policy.kind != kind || !holds_its_target(decision) {
             continue;
         }

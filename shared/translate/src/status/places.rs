@@ -3,16 +3,17 @@
 use gateway_api::config::Config;
 use gateway_api::gateway_api::gateway_class::GatewayClass;
 use gateway_api::gateway_api::references::ParentReference;
-use gateway_api::kubernetes::metadata::{Object, ObjectKey};
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{PolicyTarget, RawKind, RawObject, TargetKind};
-use gateway_resources::{Kind, Resources};
+use gateway_resources::Resources;
+use rustc_hash::FxHashSet;
 
 use crate::decision::{ParentDecision, ParentOutcome, RouteKind};
 use crate::engine::assembly::RouteId;
 use crate::engine::view::{Attachments, TrackedResources};
 use crate::parent::Parent;
-use crate::policies::attachment::attached::{TargetObject, attached};
-use crate::policies::attachment::decision::ancestor;
+use crate::policies::attachment::attached::{TargetObject, selects};
+use crate::policies::attachment::decision::{AncestorKey, ancestor};
 use crate::status::policies::decisions;
 use crate::translate::Translation;
 
@@ -54,7 +55,7 @@ impl PolicyAncestors<'_> {
                 found.push(decision.ancestor.clone());
             }
         }
-        without_duplicates(found)
+        without_duplicates(&found)
     }
 
     /// Adds the ancestors of one target.
@@ -67,14 +68,14 @@ impl PolicyAncestors<'_> {
     ) {
         match kind {
             TargetKind::Gateway => {
-                if let Some(gateway) = self.translation.gateway(key) {
+                if let Some(gateway) = self.translation.gateway_in(self.resources, key) {
                     found.push(gateway.parent().ancestor(section));
                 }
             }
             TargetKind::ListenerSet => {
                 if let Some(set) = self.resources.listener_sets().get(key)
                     && let Some(gateway) = set.gateway()
-                    && self.translation.gateway(&gateway).is_some()
+                    && self.translation.gateway_in(self.resources, &gateway).is_some()
                 {
                     found.push(Parent::listener_set(key.clone()).ancestor(section));
                 }
@@ -103,57 +104,76 @@ impl PolicyAncestors<'_> {
 
     /// The objects of `kind` that a policy selects by their labels.
     pub fn selected(&self, policy: &RawObject, kind: TargetKind) -> Vec<ObjectKey> {
-        let resources = self.resources;
-        match kind {
-            TargetKind::Gateway => self.selected_among(resources.gateways(), policy, kind),
-            TargetKind::GatewayClass if policy.id.kind == RawKind::Extension => {
-                self.selected_among(resources.gateway_classes(), policy, kind)
-            }
-            TargetKind::ListenerSet => self.selected_among(resources.listener_sets(), policy, kind),
-            TargetKind::HttpRoute => self.selected_among(resources.http_routes(), policy, kind),
-            TargetKind::GrpcRoute => self.selected_among(resources.grpc_routes(), policy, kind),
-            TargetKind::TlsRoute => self.selected_among(resources.tls_routes(), policy, kind),
-            TargetKind::TcpRoute => self.selected_among(resources.tcp_routes(), policy, kind),
-            TargetKind::UdpRoute => self.selected_among(resources.udp_routes(), policy, kind),
-            _ => Vec::new(),
+        let is_selectable = match kind {
+            TargetKind::GatewayClass => policy.id.kind == RawKind::Extension,
+            TargetKind::Service | TargetKind::ServiceImport | TargetKind::Backend => false,
+            TargetKind::Gateway
+            | TargetKind::ListenerSet
+            | TargetKind::HttpRoute
+            | TargetKind::GrpcRoute
+            | TargetKind::TlsRoute
+            | TargetKind::TcpRoute
+            | TargetKind::UdpRoute => true,
+        };
+        let mut keys = Vec::new();
+        if !is_selectable {
+            return keys;
         }
+
+        for target in &policy.targets {
+            match target {
+                PolicyTarget::Named {
+                    kind: named_kind, name, ..
+                } if *named_kind == kind => {
+                    let namespace: &str = if kind.is_namespaced() {
+                        &policy.id.key.namespace
+                    } else {
+                        ""
+                    };
+                    let key = ObjectKey::new(namespace, name);
+                    if self.resources.metadata(kind.names().1, &key).is_some() {
+                        keys.push(key);
+                    }
+                }
+                PolicyTarget::Selected {
+                    kind: selected_kind, ..
+                } if *selected_kind == kind => {
+                    keys.extend(self.selected_by(policy, target, kind));
+                }
+                PolicyTarget::Named { .. } | PolicyTarget::Selected { .. } => {}
+            }
+        }
+        keys.sort_unstable();
+        keys.dedup();
+        keys
     }
 
-    /// The `objects`, which are of `kind`, that a policy is attached to.
-    fn selected_among<T: Object + PartialEq>(
-        &self,
-        objects: &Kind<T>,
-        policy: &RawObject,
-        kind: TargetKind,
-    ) -> Vec<ObjectKey> {
+    /// The objects that one selector of a policy, for objects of `kind`, attaches it to.
+    fn selected_by(&self, policy: &RawObject, selector: &PolicyTarget, kind: TargetKind) -> Vec<ObjectKey> {
         // Selection depends on neither attachments nor configuration.
         let attachments = Attachments::default();
         let config = Config::default();
         let view = TrackedResources::new(self.resources, &attachments, &config);
 
-        let mut selected = Vec::new();
-        for object in objects.iter() {
-            let key = object.key();
-            let target = TargetObject {
-                kind,
-                key: &key,
-                labels: &object.metadata().labels,
+        let mut keys = self.resources.keys_selected_by(policy, selector);
+        keys.retain(|key| {
+            let Some(metadata) = self.resources.metadata(kind.names().1, key) else {
+                return false;
             };
-            let is_selected = attached(&view, target).iter().any(|found| found.policy.id == policy.id);
-            if is_selected {
-                selected.push(key);
-            }
-        }
-        selected
+            let labels = &metadata.labels;
+            selects(&view, policy, selector, TargetObject { kind, key, labels })
+        });
+        keys
     }
 }
 
 /// The first occurrence of each reference, in order.
-fn without_duplicates(references: Vec<ParentReference>) -> Vec<ParentReference> {
-    let mut distinct = Vec::with_capacity(references.len());
+fn without_duplicates(references: &[ParentReference]) -> Vec<ParentReference> {
+    let mut seen = FxHashSet::default();
+    let mut distinct = Vec::new();
     for reference in references {
-        if !distinct.contains(&reference) {
-            distinct.push(reference);
+        if seen.insert(AncestorKey::new(reference)) {
+            distinct.push(reference.clone());
         }
     }
     distinct

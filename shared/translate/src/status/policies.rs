@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_api::diagnostic::Diagnostic;
-use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::condition::{Condition, ConditionStatus};
 use gateway_api::policy::status::{PolicyAncestorStatus, PolicyStatus};
 use gateway_api::raw_object::{RawId, RawKind, RawObject};
 use gateway_api::status::{false_condition, find, is_true, set, true_condition};
 use gateway_ir::patch::{EnvoyPatchPolicyStatus, PatchResult};
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::gateways::{join_messages, warning_condition};
@@ -17,7 +17,7 @@ use super::object::{ObjectStatus, Statuses, value};
 use super::overrides;
 use crate::decision::ParentDecision;
 use crate::engine::policy_index::Decider;
-use crate::policies::attachment::decision::{PolicyDecision, decisions_for, reason};
+use crate::policies::attachment::decision::{AncestorKey, PolicyDecision, decisions_for, reason};
 use crate::policies::enforcement::not_enforced;
 use crate::translate::Translation;
 
@@ -55,17 +55,17 @@ fn by_decider<'t>(
     policy: &'t RawId,
 ) -> impl Iterator<Item = (&'t Decider, &'t PolicyDecision)> {
     // A policy on a backend is accepted at a Gateway if any route there uses the shared cluster.
-    let mut accepted_at: Vec<&ParentReference> = Vec::new();
+    let mut accepted_at: FxHashSet<AncestorKey<'t>> = FxHashSet::default();
     for (_, decision) in recorded_decisions(translation, policy) {
         let is_accepted = decision.is_about_backend && !decision.is_partial && decision.faults.is_empty();
-        if is_accepted && !accepted_at.contains(&&decision.ancestor) {
-            accepted_at.push(&decision.ancestor);
+        if is_accepted {
+            accepted_at.insert(AncestorKey::new(&decision.ancestor));
         }
     }
 
     // There, a route that doesn't use the shared cluster is at most a warning. Elsewhere it is a fault.
     recorded_decisions(translation, policy).filter(move |(_, decision)| {
-        let left_out = if accepted_at.contains(&&decision.ancestor) {
+        let left_out = if accepted_at.contains(&AncestorKey::new(&decision.ancestor)) {
             &decision.faults
         } else {
             &decision.warnings
@@ -100,6 +100,7 @@ impl Statuses<'_> {
     /// The status of a listener or route policy; `None` if it is attached to none of our objects.
     pub(super) fn status_from_decisions(&self, policy: &RawObject) -> Option<Value> {
         let mut ancestors: Vec<PolicyAncestorStatus> = Vec::new();
+        let mut positions = FxHashMap::default();
         for (decider, decision) in by_decider(self.translation, &policy.id) {
             let conditions = self.decision_conditions(policy, decider, decision);
             // A partial decision may have no conditions.
@@ -107,10 +108,10 @@ impl Statuses<'_> {
                 continue;
             }
 
-            if let Some(known) = ancestors
-                .iter_mut()
-                .find(|known| known.ancestor_ref == decision.ancestor)
-            {
+            let position: usize = *positions
+                .entry(AncestorKey::new(&decision.ancestor))
+                .or_insert(ancestors.len());
+            if let Some(known) = ancestors.get_mut(position) {
                 merge_conditions(known, conditions);
                 continue;
             }
@@ -160,8 +161,9 @@ impl Statuses<'_> {
         {
             conditions.push(false_condition(ACCEPTED, "Invalid", message, generation));
         }
-        // Only an EnvoyPatchPolicy has such a result.
-        if let Some(patched) = self.served.patched.iter().find(|patched| patched.is_of(&policy.id)) {
+        if policy.id.kind == RawKind::EnvoyPatchPolicy
+            && let Some(patched) = self.served.patched.iter().find(|patched| patched.is_of(&policy.id))
+        {
             conditions.push(programmed(patched, generation));
         }
         conditions

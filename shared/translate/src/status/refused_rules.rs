@@ -55,7 +55,10 @@ pub(super) fn add(status: &mut RouteStatus, fragment: &RouteFragment, refused: &
 fn messages_by_rule<'r>(fragment: &RouteFragment, refused: &'r [RefusedRule]) -> BTreeMap<usize, &'r str> {
     let mut messages = BTreeMap::new();
     for rule in refused {
-        let belongs_to_route = owner(rule).is_some_and(|id| id.kind == fragment.kind && id.key == fragment.key);
+        // Comparing the name first saves an allocation for each rule of another route.
+        let has_name = rule.route.split('/').nth(2) == Some(&*fragment.key.name);
+        let belongs_to_route =
+            has_name && owner(rule).is_some_and(|id| id.kind == fragment.kind && id.key == fragment.key);
         if !belongs_to_route {
             continue;
         }

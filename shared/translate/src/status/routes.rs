@@ -1,5 +1,6 @@
 //! The status of a route, derived from its decisions.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -130,14 +131,17 @@ fn uninheritable_policy(parent: &ParentDecision) -> Option<&FailClosedCause> {
 
 /// Adds the condition `PoliciesEnforced` under each parent where rules of the route fail closed, or else where a patch
 /// for the route isn't applied. `unapplied` gives such patches for a fleet's IR key.
-pub(super) fn add_policies_enforced(
+pub(super) fn add_policies_enforced<'p>(
     status: &mut RouteStatus,
     fragment: &RouteFragment,
-    unapplied: impl Fn(&str) -> Vec<PatchScope>,
+    unapplied: impl Fn(&str) -> Cow<'p, [PatchScope]>,
 ) {
     let patches_condition = |parent: &ParentDecision| {
-        let mut scopes = unapplied(parent.ir_key()?);
-        scopes.retain(|scope| scope.has_route(fragment, parent));
+        let in_fleet = unapplied(parent.ir_key()?);
+        let scopes: Vec<&PatchScope> = in_fleet
+            .iter()
+            .filter(|scope| scope.has_route(fragment, parent))
+            .collect();
         unapplied_patches_condition(&scopes, fragment.generation)
     };
     for entry in &mut status.parents {
@@ -151,7 +155,7 @@ pub(super) fn add_policies_enforced(
 }
 
 /// The condition of a route or Gateway that is served without the policies of `scopes`; `None` if there are none.
-pub(super) fn unapplied_patches_condition(scopes: &[PatchScope], generation: i64) -> Option<Condition> {
+pub(super) fn unapplied_patches_condition(scopes: &[&PatchScope], generation: i64) -> Option<Condition> {
     let (first, others) = scopes.split_first()?;
     let mut message = format!(
         "EnvoyPatchPolicy {} is not applied, so traffic is served without its patches. See its status",

@@ -35,7 +35,7 @@ pub struct AttachedPolicy<'a> {
 /// The policies attached to `object`, oldest first, each once per section.
 pub fn attached<'a>(view: &TrackedResources<'a>, object: TargetObject<'_>) -> Vec<AttachedPolicy<'a>> {
     let mut found = by_name(view, object.kind, object.key);
-    for policy in view.policies_selecting(object.kind, &object.key.namespace) {
+    for policy in view.policies_for_labels(object.kind, object.key, object.labels) {
         let is_selected = policy
             .targets
             .iter()
@@ -76,7 +76,12 @@ fn oldest_first(mut found: Vec<AttachedPolicy<'_>>) -> Vec<AttachedPolicy<'_>> {
 
 /// Whether a policy selects an object by label and is permitted to. Selecting across namespaces requires a
 /// ReferenceGrant.
-fn selects(view: &TrackedResources<'_>, policy: &RawObject, target: &PolicyTarget, object: TargetObject<'_>) -> bool {
+pub(crate) fn selects(
+    view: &TrackedResources<'_>,
+    policy: &RawObject,
+    target: &PolicyTarget,
+    object: TargetObject<'_>,
+) -> bool {
     let PolicyTarget::Selected {
         kind,
         labels,

@@ -79,6 +79,30 @@ pub fn ancestor(kind: &str, key: &ObjectKey, section: Option<&str>) -> ParentRef
     }
 }
 
+/// All fields of a reference, as a key for maps and sets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct AncestorKey<'r> {
+    group: Option<&'r str>,
+    kind: Option<&'r str>,
+    namespace: Option<&'r str>,
+    name: &'r str,
+    section_name: Option<&'r str>,
+    port: Option<i32>,
+}
+
+impl<'r> AncestorKey<'r> {
+    pub(crate) fn new(reference: &'r ParentReference) -> Self {
+        Self {
+            group: reference.group.as_deref(),
+            kind: reference.kind.as_deref(),
+            namespace: reference.namespace.as_deref(),
+            name: &reference.name,
+            section_name: reference.section_name.as_deref(),
+            port: reference.port,
+        }
+    }
+}
+
 /// Reasons why a policy isn't attached.
 pub mod reason {
     /// An older policy has the same target.

@@ -122,7 +122,13 @@ pub(crate) fn decisions(view: &TrackedResources<'_>, parents: &[ParentDecision],
 
 /// The decisions about the backends of a route at the listeners of one parent.
 fn decisions_under_parent(view: &TrackedResources<'_>, parent: &ParentDecision, is_http: bool) -> Vec<PolicyDecision> {
-    let ParentOutcome::Ours { gateway, listeners, .. } = &parent.outcome else {
+    let ParentOutcome::Ours {
+        parent: owner,
+        gateway,
+        listeners,
+        ..
+    } = &parent.outcome
+    else {
         return Vec::new();
     };
 
@@ -130,7 +136,7 @@ fn decisions_under_parent(view: &TrackedResources<'_>, parent: &ParentDecision, 
     // Listeners mostly have the same backends. Each is decided once for each kind of cluster.
     let mut seen: Vec<(&ResourceMetadata, bool)> = Vec::new();
     for listener in listeners.iter().filter(|listener| listener.is_attached()) {
-        let Some(gateway) = view.attachment(gateway) else {
+        let Some(gateway) = view.parent_context(gateway, owner) else {
             continue;
         };
         for backend in used_backends(listener) {

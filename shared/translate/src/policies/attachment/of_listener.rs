@@ -76,8 +76,9 @@ impl<'p, 'a> ListenerPolicies<'p, 'a> {
         let mut inherited = Vec::new();
         for &AttachedPolicy { policy, section } in &parent.attached {
             let kind = policy.id.kind;
-            let is_winner = winner(&parent.attached, kind, section).is_some_and(|oldest| oldest.id == policy.id);
-            if !KINDS.contains(&kind) || !is_winner {
+            if !KINDS.contains(&kind)
+                || winner(&parent.attached, kind, section).is_none_or(|oldest| oldest.id != policy.id)
+            {
                 continue;
             }
 
@@ -149,7 +150,7 @@ impl<'p, 'a> ListenerPolicies<'p, 'a> {
         }
     }
 
-    /// The decision for each policy at its target, given the Gateway's listeners. Overrides by route policies are added
+    /// The decision for each policy at its target, given the listeners below it. Overrides by route policies are added
     /// later, when the status is built.
     pub(crate) fn decisions(&self, listeners: &[ListenerContext]) -> impl Iterator<Item = PolicyDecision> {
         let attached = self.parent.attached.iter().enumerate();

@@ -10,7 +10,7 @@ use gateway_api::kubernetes::labels::Labels;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{RawKind, RawObject, TargetKind};
 
-use crate::budget::large_policies::PolicyUse;
+use crate::budget::large_policies::{MANY_TARGETS, PolicyUse};
 use crate::decision::{ClosedRule, RouteKind};
 use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
@@ -165,7 +165,7 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
             .as_ref()
             .and_then(|inherited| routing_type(&inherited.policy));
         let inherited = routing_of_listener(gateway, parent, section)
-            .or_else(|| self.routing_of_set(gateway, parent))
+            .or_else(|| self.routing_of_set(parent))
             .or(default);
 
         let route = self.routing_of_rule(None, inherited);
@@ -190,12 +190,11 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
     }
 
     /// The `routingType` of the policy on a whole ListenerSet.
-    fn routing_of_set(&self, gateway: &GatewayContext, parent: &Parent) -> Option<RoutingType> {
+    fn routing_of_set(&self, parent: &Parent) -> Option<RoutingType> {
         if parent.kind != ParentKind::ListenerSet {
             return None;
         }
-        let sets = self.view.listener_sets_of(&gateway.gateway.key());
-        let set = sets.iter().find(|set| set.key() == parent.key)?;
+        let set = self.view.listener_set(&parent.key)?;
         let target = TargetObject {
             kind: TargetKind::ListenerSet,
             key: &parent.key,
@@ -233,6 +232,7 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
             merged_with: parent_id.cloned(),
             gateway: gateway_key.clone(),
             is_layer4: context.is_layer4,
+            has_many_targets: policy.targets.len() > MANY_TARGETS,
         };
         let mut applied = self
             .view

@@ -127,7 +127,7 @@ impl<'a> RoutePolicies<'_, 'a> {
             reference: &decision.parent,
             parent,
             gateway_key: gateway,
-            gateway: self.view.attachment(gateway).map(|context| &**context),
+            gateway: self.view.parent_context(gateway, parent).map(|context| &**context),
             listeners,
             find_listener,
         })

@@ -5,6 +5,7 @@ use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_ir::listener::client_settings::Http10Settings;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::xds::Xds;
+use rustc_hash::FxHashSet;
 
 use crate::policies::attachment::decision::PolicyDecision;
 use crate::policies::attachment::spec::INVALID;
@@ -50,15 +51,22 @@ fn only_precise_hostname(listener: &HttpListener) -> Option<&str> {
 
 /// `decisions` with an error for each listener of `xds` that got no default host; `None` if all got one.
 pub(crate) fn with_faults(decisions: &[PolicyDecision], xds: &Xds) -> Option<Vec<PolicyDecision>> {
+    if decisions
+        .iter()
+        .all(|decision| decision.default_host_from_routes.is_empty())
+    {
+        return None;
+    }
     let mut listeners = decisions.iter().flat_map(|decision| &decision.default_host_from_routes);
-    if !listeners.any(|listener| lacks_default_host(xds, listener)) {
+    let without_host = listeners_without_default_host(xds);
+    if !listeners.any(|listener| without_host.contains(listener.as_str())) {
         return None;
     }
 
     let mut decisions = decisions.to_vec();
     for decision in &mut decisions {
         for listener in &decision.default_host_from_routes {
-            if lacks_default_host(xds, listener) {
+            if without_host.contains(listener.as_str()) {
                 decision.faults.push(missing_host_fault(listener));
             }
         }
@@ -66,11 +74,10 @@ pub(crate) fn with_faults(decisions: &[PolicyDecision], xds: &Xds) -> Option<Vec
     Some(decisions)
 }
 
-/// Whether the listener with this IR name got no default host from its routes.
-fn lacks_default_host(xds: &Xds, name: &str) -> bool {
-    xds.http
-        .iter()
-        .any(|listener| listener.core.name == name && http10(listener).is_none())
+/// The IR names of the listeners that got no default host from their routes.
+fn listeners_without_default_host(xds: &Xds) -> FxHashSet<&str> {
+    let without_host = xds.http.iter().filter(|listener| http10(listener).is_none());
+    without_host.map(|listener| listener.core.name.as_str()).collect()
 }
 
 fn missing_host_fault(listener: &str) -> Diagnostic {

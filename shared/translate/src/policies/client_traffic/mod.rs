@@ -8,6 +8,7 @@ mod header_mutation;
 mod headers;
 mod http3;
 mod requests;
+mod shared_ports;
 mod targeted_policy;
 mod tenant;
 mod tls;
@@ -17,15 +18,16 @@ use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
 use gateway_api::kubernetes::metadata::Object;
 use gateway_api::raw_object::RawKind;
+use rustc_hash::FxHashMap;
 
-pub(crate) use self::targeted_policy::PortNeighbour;
-use self::targeted_policy::{OwnerSettings, Placement, TargetedPolicy, add_new};
+pub(crate) use self::shared_ports::{PortNeighbour, SharedPorts};
+use self::targeted_policy::{OwnerSettings, Placement, TargetedPolicy};
 use super::enforcement::FailClosedCause;
 use crate::engine::view::TrackedResources;
 use crate::listeners::candidate::GatewayInput;
 use crate::listeners::ir_listener::IrListener;
-use crate::listeners::parents::ListenerParent;
-use crate::parent::{Parent, ParentKind};
+use crate::listeners::parents::{ListenerParent, of_gateway};
+use crate::parent::{Parent, ParentKind, listener_list};
 use crate::policies::attachment::decision::PolicyDecision;
 use crate::policies::attachment::spec::{INVALID, ParsedSpec};
 
@@ -34,12 +36,15 @@ use crate::policies::attachment::spec::{INVALID, ParsedSpec};
 pub(crate) struct ClientTraffic<'p, 'a> {
     parents: &'p [ListenerParent<'a>],
     policies: Vec<TargetedPolicy<'p, 'a>>,
+    /// The index of the oldest policy on each parent and section.
+    winners: FxHashMap<(&'p Parent, Option<&'a str>), usize>,
 }
 
 impl<'p, 'a> ClientTraffic<'p, 'a> {
     /// Reads the policies on `parents`.
     pub(crate) fn new(parents: &'p [ListenerParent<'a>]) -> Self {
         let mut policies = Vec::new();
+        let mut winners = FxHashMap::default();
         for parent in parents {
             for (index, attached) in parent.attached.iter().enumerate() {
                 if attached.policy.id.kind != RawKind::ClientTrafficPolicy {
@@ -50,6 +55,9 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
                     // Any setting may be what Envoy rejected. The fault closes the listener's routes.
                     spec.value = ClientTrafficPolicySpec::default();
                 }
+                winners
+                    .entry((&parent.name, attached.section))
+                    .or_insert(policies.len());
                 policies.push(TargetedPolicy {
                     parent,
                     index,
@@ -58,10 +66,15 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
                     faults: Vec::new(),
                     warnings: Vec::new(),
                     default_host_from_routes: Vec::new(),
+                    uncovered: FxHashMap::default(),
                 });
             }
         }
-        Self { parents, policies }
+        Self {
+            parents,
+            policies,
+            winners,
+        }
     }
 
     /// Whether the fleet has no such policy.
@@ -71,9 +84,7 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
 
     /// The index of the winning (oldest) policy at a target.
     fn winner_at(&self, parent: &ListenerParent<'_>, section: Option<&str>) -> Option<usize> {
-        self.policies
-            .iter()
-            .position(|policy| policy.attached.section == section && policy.parent.name == parent.name)
+        self.winners.get(&(&parent.name, section)).copied()
     }
 
     /// The candidate policies for a listener, most specific first and at most one per target.
@@ -89,22 +100,21 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
 
     /// The Gateway of a ListenerSet; `None` if `parent` is the Gateway itself.
     fn gateway_above(&self, parent: &ListenerParent<'_>) -> Option<&'p ListenerParent<'a>> {
-        self.parents.iter().find(|other| {
-            other.name.kind == ParentKind::Gateway
-                && other.gateway_index == parent.gateway_index
-                && other.name != parent.name
-        })
+        match parent.name.kind {
+            ParentKind::Gateway => None,
+            ParentKind::ListenerSet => of_gateway(self.parents, parent.gateway_index).first(),
+        }
     }
 
-    /// Applies the winning policy for `listener` to its IR listener. `neighbours` are the other listeners with its port
-    /// number. Returns why its routes fail closed if the policy can't be enforced as written.
+    /// Applies the winning policy for `listener`, which the parent with `parent_index` defines, to its IR listener.
+    /// Returns why its routes fail closed if the policy can't be enforced as written.
     pub(crate) fn apply_to(
         &mut self,
         view: &TrackedResources<'_>,
         input: &GatewayInput<'_>,
-        parent: &Parent,
+        parent_index: usize,
         listener: &Listener,
-        neighbours: &[PortNeighbour<'_>],
+        ports: &SharedPorts<'_>,
         ir_listener: &mut IrListener,
     ) -> Option<FailClosedCause> {
         let conventions = || view.conventions(Some(input.gateway), input.envoy_proxy);
@@ -113,14 +123,18 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
             ir_listener.retry_after = view.conventions(None, None).retry_after && conventions().retry_after;
         }
 
-        let parent = self.parents.iter().find(|candidate| candidate.name == *parent)?;
-        let gateway_namespace = input.gateway.key().namespace;
-        let chain = filter_chain_neighbours(listener, neighbours);
-        let mut candidates = self.by_specificity(parent, &listener.name);
-        if parent.name.key.namespace != gateway_namespace {
-            self.add_section_policy_of_chain(&chain, &mut candidates);
+        if self.is_empty() {
+            return None;
         }
-        let winner = self.first_covering_chain(&candidates, &listener.name, &chain)?;
+        let parent = self.parents.get(parent_index)?;
+        let gateway_namespace = input.gateway.key().namespace;
+        let mut candidates = self.by_specificity(parent, &listener.name);
+        if parent.name.key.namespace != gateway_namespace
+            && let Some(section_policy) = self.section_policy_of_chain(parent, listener, ports)
+        {
+            self.add_before_gateway_policy(section_policy, &mut candidates);
+        }
+        let winner = self.first_covering_chain(&candidates, listener, ports)?;
 
         let owner = if self.policies.get(winner)?.belongs_to_owner(&gateway_namespace) {
             None
@@ -129,7 +143,8 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
         };
         let placement = Placement {
             listener: &listener.name,
-            neighbours,
+            udp_listener: ports.udp_beside(listener),
+            owner_listener: ports.owner_beside(listener),
             owner,
         };
         let policy = self.policies.get_mut(winner)?;
@@ -138,10 +153,7 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
 
     /// Adds the [`Self::section_policy_of_chain`] to the candidates for a tenant's listener, before the policy on the
     /// whole Gateway.
-    fn add_section_policy_of_chain(&self, chain: &[&PortNeighbour<'_>], candidates: &mut Vec<usize>) {
-        let Some(section_policy) = self.section_policy_of_chain(chain) else {
-            return;
-        };
+    fn add_before_gateway_policy(&self, section_policy: usize, candidates: &mut Vec<usize>) {
         let gateway_position = candidates
             .iter()
             .position(|index| self.policies.get(*index).is_some_and(TargetedPolicy::is_on_gateway));
@@ -153,25 +165,22 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
     fn first_covering_chain(
         &mut self,
         candidates: &[usize],
-        listener: &str,
-        chain: &[&PortNeighbour<'_>],
+        listener: &Listener,
+        ports: &SharedPorts<'_>,
     ) -> Option<usize> {
         for &index in candidates {
             let policy = self.policies.get_mut(index)?;
-            let uncovered: Vec<&str> = chain
-                .iter()
-                .filter(|neighbour| !policy.covers(neighbour))
-                .map(|neighbour| neighbour.name.as_str())
-                .collect();
+            let uncovered = policy.uncovered_neighbours(listener, ports);
             if uncovered.is_empty() {
                 return Some(index);
             }
 
             let message = format!(
-                "listener {listener} shares its port with {}, and Envoy applies the same client settings to all \
+                "listener {} shares its port with {}, and Envoy applies the same client settings to all \
                  listeners on a non-TLS port; attach the policy to the whole Gateway, or move the listener to its \
                  own port",
-                uncovered.join(", ")
+                listener.name,
+                listener_list(&uncovered)
             );
             policy.faults.push(Diagnostic::new(FieldPath::root(), INVALID, message));
         }
@@ -193,7 +202,7 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
             {
                 let settings = OwnerSettings::from_policy(view, policy, listener);
                 if let Some((_, fault)) = &settings.fault {
-                    add_new(&mut policy.faults, vec![fault.clone()]);
+                    policy.faults.push(fault.clone());
                 }
                 return settings;
             }
@@ -206,18 +215,20 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
 
     /// The policy on the Gateway's own listener in a filter chain, if only tenants' listeners share that chain. It
     /// applies to them too: otherwise a tenant could invalidate it by adding a listener.
-    fn section_policy_of_chain(&self, chain: &[&PortNeighbour<'_>]) -> Option<usize> {
-        let gateway_listener = chain
-            .iter()
-            .find(|neighbour| neighbour.same_gateway && neighbour.parent.kind == ParentKind::Gateway)?;
-        let gateway = self
-            .parents
-            .iter()
-            .find(|parent| parent.name == *gateway_listener.parent)?;
-        let index = self.winner_at(gateway, Some(&gateway_listener.listener.name))?;
+    fn section_policy_of_chain(
+        &mut self,
+        parent: &ListenerParent<'_>,
+        listener: &Listener,
+        ports: &SharedPorts<'_>,
+    ) -> Option<usize> {
+        if listener.protocol != ProtocolType::Http {
+            return None;
+        }
+        let gateway_listener = ports.plain_http_of_gateway(listener.port, parent.gateway_index)?;
+        let index = self.winner_at(self.gateway_above(parent)?, Some(&gateway_listener.name))?;
 
-        let policy = self.policies.get(index)?;
-        let covers_chain = chain.iter().all(|neighbour| policy.covers(neighbour));
+        let policy = self.policies.get_mut(index)?;
+        let covers_chain = policy.uncovered_neighbours(listener, ports).is_empty();
         covers_chain.then_some(index)
     }
 
@@ -238,14 +249,13 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
         if policy.attached.section.is_some() || self.winner_at(policy.parent, None) != Some(index) {
             return Vec::new();
         }
+        let covered = if policy.is_on_gateway() {
+            of_gateway(self.parents, policy.parent.gateway_index)
+        } else {
+            std::slice::from_ref(policy.parent)
+        };
         let mut overridden = Vec::new();
-        for parent in self.parents {
-            let is_target = parent.name == policy.parent.name;
-            let is_below_target = policy.is_on_gateway() && parent.gateway_index == policy.parent.gateway_index;
-            let is_covered = parent.is_allowed && (is_target || is_below_target);
-            if !is_covered {
-                continue;
-            }
+        for parent in covered.iter().filter(|parent| parent.is_allowed) {
             for listener in parent.listeners {
                 if self.by_specificity(parent, &listener.name).first() != Some(&index) {
                     overridden.push(listener.name.as_str());
@@ -254,19 +264,4 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
         }
         overridden
     }
-}
-
-/// The neighbours that share a filter chain with `listener`. Envoy can't distinguish the clients of plain HTTP
-/// listeners, so those share one.
-fn filter_chain_neighbours<'n, 'p>(
-    listener: &Listener,
-    neighbours: &'n [PortNeighbour<'p>],
-) -> Vec<&'n PortNeighbour<'p>> {
-    if listener.protocol != ProtocolType::Http {
-        return Vec::new();
-    }
-    neighbours
-        .iter()
-        .filter(|neighbour| neighbour.listener.protocol == ProtocolType::Http)
-        .collect()
 }

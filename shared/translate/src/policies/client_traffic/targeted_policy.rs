@@ -7,13 +7,15 @@ use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
 use gateway_api::raw_object::RawId;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::tls::TlsConfig;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::connection::{self, ConnectionSettings};
+use super::shared_ports::{PortNeighbour, SharedPorts};
 use super::{default_host, headers, http3, requests, tenant, tls};
 use crate::engine::view::TrackedResources;
 use crate::listeners::ir_listener::IrListener;
 use crate::listeners::parents::ListenerParent;
-use crate::parent::{Parent, ParentKind};
+use crate::parent::{MAX_LISTENERS, ParentKind};
 use crate::policies::attachment::attached::{AttachedPolicy, attachment_fault};
 use crate::policies::attachment::decision::PolicyDecision;
 use crate::policies::attachment::deprecated;
@@ -28,34 +30,23 @@ pub(super) struct TargetedPolicy<'p, 'a> {
     pub(super) index: usize,
     pub(super) attached: &'p AttachedPolicy<'a>,
     pub(super) spec: ParsedSpec<ClientTrafficPolicySpec>,
-    /// Its faults at the listeners it applies to.
+    /// Its faults at the listeners it applies to. They may repeat, as may the warnings.
     pub(super) faults: Vec<Diagnostic>,
     /// Its settings that don't apply as written at those listeners.
     pub(super) warnings: Vec<Diagnostic>,
     /// The IR names of the listeners whose default host for HTTP/1.0 comes from their routes.
     pub(super) default_host_from_routes: Vec<String>,
-}
-
-/// A ready listener, as the listeners with the same port number see it.
-#[derive(Debug)]
-pub(crate) struct PortNeighbour<'p> {
-    /// Its name in the IR.
-    pub(crate) name: String,
-    /// Its Gateway or ListenerSet.
-    pub(crate) parent: &'p Parent,
-    /// Its spec.
-    pub(crate) listener: &'p Listener,
-    /// Whether it belongs to the same Gateway.
-    pub(crate) same_gateway: bool,
-    /// Whether it is in another namespace than its Gateway.
-    pub(crate) is_tenant: bool,
+    /// By port, the positions of the first plain HTTP listeners that it doesn't cover.
+    pub(super) uncovered: FxHashMap<i32, Vec<usize>>,
 }
 
 /// The listener that a policy is applied to.
 pub(super) struct Placement<'n> {
     pub(super) listener: &'n str,
-    /// The other listeners with its port number.
-    pub(super) neighbours: &'n [PortNeighbour<'n>],
+    /// The IR name of a UDP listener with its port number.
+    pub(super) udp_listener: Option<&'n str>,
+    /// The IR name of another listener on its TCP port that isn't a tenant's.
+    pub(super) owner_listener: Option<&'n str>,
     /// What the Gateway's owner requires, if the policy is a tenant's.
     pub(super) owner: Option<OwnerSettings>,
 }
@@ -112,13 +103,45 @@ impl TargetedPolicy<'_, '_> {
         self.is_on_gateway() || *self.attached.policy.id.key.namespace == *gateway_namespace
     }
 
+    /// The IR names of the other listeners in the filter chain of `listener` that it doesn't apply to. If there are
+    /// many, it returns only one more than a message lists.
+    pub(super) fn uncovered_neighbours<'n>(&mut self, listener: &Listener, ports: &'n SharedPorts<'_>) -> Vec<&'n str> {
+        if listener.protocol != ProtocolType::Http {
+            return Vec::new();
+        }
+        let chain = ports.plain_http(listener.port);
+        let positions = match self.uncovered.remove(&listener.port) {
+            Some(known) => known,
+            None => {
+                let uncovered = chain.iter().enumerate().filter(|(_, other)| !self.covers(other));
+                // One of them may be `listener`.
+                uncovered
+                    .map(|(position, _)| position)
+                    .take(MAX_LISTENERS + 2)
+                    .collect()
+            }
+        };
+
+        let mut names = Vec::new();
+        for &position in &positions {
+            if let Some(other) = chain.get(position)
+                && !other.is(listener)
+            {
+                names.push(other.name.as_str());
+            }
+        }
+        self.uncovered.insert(listener.port, positions);
+        names
+    }
+
     /// Whether it also applies to the listener `other`, which shares the filter chain.
-    pub(super) fn covers(&self, other: &PortNeighbour<'_>) -> bool {
+    fn covers(&self, other: &PortNeighbour<'_>) -> bool {
+        let has_same_gateway = other.gateway_index == self.parent.gateway_index;
         let has_same_parent = *other.parent == self.parent.name;
         match (self.parent.name.kind, self.attached.section) {
-            (ParentKind::Gateway, None) => other.same_gateway,
+            (ParentKind::Gateway, None) => has_same_gateway,
             (ParentKind::Gateway, Some(section)) => {
-                let is_tenant_of_gateway = other.same_gateway && other.is_tenant;
+                let is_tenant_of_gateway = has_same_gateway && other.is_tenant;
                 let is_target = has_same_parent && other.listener.name == section;
                 is_tenant_of_gateway || is_target
             }
@@ -161,8 +184,8 @@ impl TargetedPolicy<'_, '_> {
         }
 
         let cause = self.fail_closed_cause(&found.faults, placement);
-        add_new(&mut self.faults, found.faults);
-        add_new(&mut self.warnings, found.warnings);
+        self.faults.extend(found.faults);
+        self.warnings.extend(found.warnings);
         cause
     }
 
@@ -231,9 +254,7 @@ impl TargetedPolicy<'_, '_> {
         let (Some(settings), Some(tls)) = (&self.spec.value.http3, &listener.tls) else {
             return;
         };
-        let udp_neighbour = placement.neighbours.iter().find(|neighbour| neighbour.is_udp());
-        let udp_name = udp_neighbour.map(|neighbour| neighbour.name.as_str());
-        match http3::obstacle(placement.listener, tls, udp_name, envoy) {
+        match http3::obstacle(placement.listener, tls, placement.udp_listener, envoy) {
             Some(warning) => found.warnings.push(warning),
             None => listener.http3 = Some(requests::http3(settings, &mut found.faults)),
         }
@@ -266,6 +287,7 @@ impl TargetedPolicy<'_, '_> {
             faults,
             warnings,
             default_host_from_routes,
+            uncovered: _,
         } = self;
         let mut decision = PolicyDecision::accepted(policy.id.clone(), parent.name.ancestor(section));
 
@@ -275,9 +297,9 @@ impl TargetedPolicy<'_, '_> {
             return decision;
         }
 
-        decision.faults = faults;
+        decision.faults = distinct(faults);
         decision.default_host_from_routes = default_host_from_routes;
-        decision.warnings = warnings;
+        decision.warnings = distinct(warnings);
         decision.warnings.extend(deprecated::warnings(policy));
         if !overridden.is_empty() {
             decision.overridden = Some(format!("listeners {} have their own policies", overridden.join(", ")));
@@ -290,27 +312,24 @@ impl Placement<'_> {
     /// Removes a tenant's connection settings that would also apply to a listener of the owner on the same TCP port.
     fn keep_socket_of_owner(&self, connection: &mut ConnectionSettings, warnings: &mut Vec<Diagnostic>) {
         let Some(owner) = &self.owner else { return };
-        let mut neighbours = self.neighbours.iter();
-        let Some(owner_listener) = neighbours.find(|neighbour| !neighbour.is_tenant && !neighbour.is_udp()) else {
+        let Some(owner_listener) = self.owner_listener else {
             return;
         };
         // The faults of the owner's policy are reported at its own listeners.
         let owner_connection = connection::connection_settings(&owner.spec, &mut Vec::new());
-        tenant::keep_socket(&owner_listener.name, &owner_connection, connection, warnings);
+        tenant::keep_socket(owner_listener, &owner_connection, connection, warnings);
     }
 }
 
-impl PortNeighbour<'_> {
-    fn is_udp(&self) -> bool {
-        self.listener.protocol == ProtocolType::Udp
-    }
-}
-
-/// Adds the diagnostics that no other listener has reported yet.
-pub(super) fn add_new(known: &mut Vec<Diagnostic>, found: Vec<Diagnostic>) {
-    for diagnostic in found {
-        if !known.contains(&diagnostic) {
-            known.push(diagnostic);
+/// The first of each diagnostic that several listeners have reported.
+fn distinct(diagnostics: Vec<Diagnostic>) -> Vec<Diagnostic> {
+    let mut messages = FxHashSet::default();
+    let mut kept = Vec::new();
+    for diagnostic in diagnostics {
+        let has_new_message = messages.insert(diagnostic.message.clone());
+        if has_new_message || !kept.contains(&diagnostic) {
+            kept.push(diagnostic);
         }
     }
+    kept
 }
