@@ -8,6 +8,7 @@ use bytes::Bytes;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_xds::filter_slots::{Renewals, SlotPlan, with_renewals};
+use gateway_xds::kept_names::KeptNames;
 use gateway_xds::message::decode::may_mention;
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResources};
 use gateway_xds::{MetadataScope, WireCache, with_plain_names, without_content_hash};
@@ -47,6 +48,8 @@ pub struct Snapshot {
     bound_routes: Mutex<HashMap<Arc<str>, BoundRoutes>>,
     /// The results of [`Self::with_renewals`].
     renewed: Mutex<BTreeMap<Renewals, Arc<Self>>>,
+    /// The results of [`Self::with_kept_names`].
+    renamed: Mutex<BTreeMap<KeptNames, Arc<Self>>>,
 }
 
 /// The metadata that names the objects behind a fleet's routes, clusters and endpoints.
@@ -112,6 +115,7 @@ impl Snapshot {
             metadata_wire: Arc::default(),
             bound_routes: Mutex::default(),
             renewed: Mutex::default(),
+            renamed: Mutex::default(),
         }
     }
 
@@ -195,6 +199,15 @@ impl Snapshot {
         Arc::clone(variant)
     }
 
+    /// This snapshot for the proxies that keep these `names`.
+    pub(crate) fn with_kept_names(&self, names: &KeptNames) -> Arc<Self> {
+        let mut renamed = self.renamed.lock().unwrap_or_else(PoisonError::into_inner);
+        let variant = renamed
+            .entry(names.clone())
+            .or_insert_with(|| self.variant(Arc::new(names.apply(&self.table))));
+        Arc::clone(variant)
+    }
+
     /// The body of `routes` for a proxy with this `assignment` of the slots in their `plan`.
     pub(crate) fn bound_routes(&self, routes: &Resource, plan: &SlotPlan, assignment: &[usize]) -> Bytes {
         let mut bound = self.bound_routes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -251,13 +264,6 @@ impl Snapshot {
             users.into_iter().map(|cluster| Arc::clone(&cluster.name)).collect()
         });
         Arc::clone(found)
-    }
-
-    /// The route configurations that `listener` asks for.
-    pub fn routes_of(&self, listener: &Resource) -> Vec<Arc<Resource>> {
-        let routes = self.table.of(ResourceType::Route);
-        let names = mentioned_names(listener, routes);
-        names.iter().filter_map(|name| routes.get(name).cloned()).collect()
     }
 }
 

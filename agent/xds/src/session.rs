@@ -8,10 +8,11 @@ use std::time::{Duration, Instant, SystemTime};
 
 use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DiscoveryRequest};
+use futures::FutureExt as _;
 use gateway_agent_support::program::waiting::{sleep_until, with_jitter};
 use gateway_xds::filter_slots::SLOT_TYPE_URL;
 use gateway_xds::table::ResourceType;
-use gateway_xds::{with_usual_names, without_content_hash};
+use gateway_xds::without_content_hash;
 use prost::Message as _;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::{Stream as AsyncStream, StreamExt};
@@ -32,6 +33,9 @@ use crate::protocol::framing::ResponseChunks;
 use crate::protocol::push::Push;
 use crate::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVariant};
 use crate::protocol::{delta, sotw};
+
+/// How many waiting requests are read before the next response is chosen. A starting proxy sends some for each filter chain.
+const REQUEST_BATCH: usize = 1024;
 
 /// A request of either xDS variant.
 pub(crate) trait Request: prost::Message + Default + 'static {
@@ -203,7 +207,16 @@ async fn run<R: Request>(
         };
         tokio::select! {
             request = requests.next() => match request {
-                Some(request) => session.on_request(&request.inspect_err(log_invalid_request)?)?,
+                Some(request) => {
+                    session.on_request(&request.inspect_err(log_invalid_request)?)?;
+                    for _ in 1..REQUEST_BATCH {
+                        match requests.next().now_or_never() {
+                            Some(Some(request)) => session.on_request(&request.inspect_err(log_invalid_request)?)?,
+                            Some(None) => return Ok(()),
+                            None => break,
+                        }
+                    }
+                }
                 // The proxy closed the stream or the connection broke: either way it reconnects by itself.
                 None => return Ok(()),
             },
@@ -365,11 +378,11 @@ impl<R: Request> Session<R> {
             }) => {
                 self.metrics.nack(&self.node.id, kind.type_url());
                 let node = &*self.node.id;
-                let text = with_usual_names(&text).into_owned();
+                let text = self.stream.with_usual_names(&text);
                 tracing::warn!(
                     node,
                     kind = kind.label(),
-                    guilty = &*with_usual_names(&guilty.join(", ")),
+                    guilty = &*self.stream.with_usual_names(&guilty.join(", ")),
                     text,
                     "Envoy rejected an xDS update (NACK) and keeps its previous configuration"
                 );
@@ -396,8 +409,11 @@ impl<R: Request> Session<R> {
         for (name, rejected) in self.stream.rejected(kind) {
             let published = self.stream.published_resource(kind, name, rejected.version);
             resources.push(RejectedResource {
-                name: without_content_hash(published.map_or(name, |resource| &resource.name)).into(),
-                text: with_usual_names(&rejected.text).into(),
+                name: match published {
+                    Some(resource) => without_content_hash(&resource.name).into(),
+                    None => self.stream.usual_name(kind, name),
+                },
+                text: self.stream.with_usual_names(&rejected.text).into(),
                 version: format!(
                     "{:016x}",
                     published.map_or(rejected.version, |resource| resource.version)
@@ -477,6 +493,10 @@ impl<R: Request> Session<R> {
         if let Some(response) = self.log_layer.next_response(R::VARIANT) {
             return ResponseChunks::encoded(&response, R::VARIANT).map(|pieces| Ok(Box::new(pieces)));
         }
+        // There can be thousands, and they need no further poll.
+        if let Some(response) = self.next_slot_response() {
+            return Some(response);
+        }
         let now = Instant::now();
         if let Some(push) = self.stream.delay_start(now) {
             return Some(Self::encode(push));
@@ -485,11 +505,16 @@ impl<R: Request> Session<R> {
             self.record_sent(&push);
             return Some(Self::encode(push));
         }
-        if let Some(response) = self.stream.next_slot_response() {
-            return ResponseChunks::encoded(&response.encode_to_vec(), R::VARIANT).map(|pieces| Ok(Box::new(pieces)));
+        if let Some(response) = self.next_slot_response() {
+            return Some(response);
         }
         let preload = self.stream.poll_preload(now);
         preload.or_else(|| self.trials.poll(&mut self.stream)).map(Self::encode)
+    }
+
+    fn next_slot_response(&mut self) -> Option<Outgoing> {
+        let response = self.stream.next_slot_response()?;
+        ResponseChunks::encoded(&response.encode_to_vec(), R::VARIANT).map(|pieces| Ok(Box::new(pieces)))
     }
 
     fn record_sent(&self, push: &Push) {
@@ -516,13 +541,13 @@ impl<R: Request> Session<R> {
         self.record_settled_types();
         self.record_held_changes();
         for routes in self.stream.take_renewed_routes() {
+            let routes = self.stream.usual_name(ResourceType::Route, &routes);
             tracing::warn!(
                 node = %self.node.id,
-                listener = without_content_hash(&routes),
+                listener = &*routes,
                 "draining a listener, because replaced JWT filters with a remote JWKS have used up its filter slots"
             );
-            self.ledger_entry
-                .record_used_up_slots(&self.node.ir_key, without_content_hash(&routes));
+            self.ledger_entry.record_used_up_slots(&self.node.ir_key, &routes);
         }
     }
 
@@ -555,9 +580,9 @@ impl<R: Request> Session<R> {
         let mut held = Vec::new();
         for (kind, name, hold) in self.stream.held() {
             let change = HeldChange {
-                name: without_content_hash(name).into(),
+                name: self.stream.usual_name(kind, name),
                 removal: hold.removal,
-                because: with_usual_names(&hold.because.to_string()).into_owned(),
+                because: self.stream.with_usual_names(&hold.because.to_string()),
             };
             held.push((kind, change));
         }

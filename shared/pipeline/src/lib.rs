@@ -22,7 +22,7 @@ use gateway_resources::{LookupKey, Resources};
 use gateway_translate::engine::policy_index::Decider;
 use gateway_translate::translate::{self, Translation};
 use gateway_xds as xds;
-use gateway_xds::filter_slots::{NoSlots, SlotInputs};
+use gateway_xds::filter_slots::{NoSlots, SlotInputs, Tenants};
 use gateway_xds::table::{Resource, XdsResources};
 use metadata_readers::{bootstrap_text, configured_readers, needed_scope};
 
@@ -131,7 +131,15 @@ impl PipelineOutput {
         if is_too_old {
             return Err(NoSlots::OldEnvoy(version));
         }
-        SlotInputs::of(ir, &xds::XdsBuildOptions::from(&self.config))
+        let fleet = self.translation.fleets.get(ir_key);
+        let tenants = if flags.listed(RuntimeFlags::FILTER_SLOTS) == Some(true) {
+            Tenants::None
+        } else if fleet.is_some_and(|fleet| fleet.ir_key == fleet.class) {
+            Tenants::MergedGateways
+        } else {
+            Tenants::ListenerSets
+        };
+        Ok(SlotInputs::of(ir, &xds::XdsBuildOptions::from(&self.config))?.with_tenants(tenants))
     }
 
     /// The results of the xDS patches of all fleets.

@@ -8,6 +8,8 @@ pub use gateway_xds::*;
 #[expect(hidden_glob_reexports, reason = "not released")]
 mod filter_slots {}
 #[expect(hidden_glob_reexports, reason = "not released")]
+mod kept_names {}
+#[expect(hidden_glob_reexports, reason = "not released")]
 mod served_endpoints {}
 #[expect(hidden_glob_reexports, dead_code, reason = "not released")]
 enum MetadataScope {}

@@ -90,6 +90,7 @@ mod slow_dns;
 mod standalone;
 mod standby_backends;
 mod telemetry;
+mod tenants;
 mod trace;
 mod unreachable_settings;
 mod wait_command;

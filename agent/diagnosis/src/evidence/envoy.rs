@@ -70,8 +70,12 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
     let mut admin = AdminConnection::open(stream, None).await?;
 
     let listeners = loaded_listeners(&mut admin, served_listeners).await?;
+    let kept = listeners.kept_names(wire);
+    let listeners = listeners.with_listener_names_of_table(&kept);
+    let served = served.iter().map(|name| kept.route_config_in_proxy(name));
+    let served: Vec<Arc<str>> = served.cloned().collect();
     let warming = admin.json(WARMING_CLUSTERS).await?;
-    let routes = loaded_route_configurations(&mut admin, served).await?;
+    let routes = loaded_route_configurations(&mut admin, &served).await?;
     let update_times = cluster_update_times(&mut admin, selection).await?;
     let update_times = update_times.with_usual_cluster_names(wire.of(ResourceType::Cluster));
     let statuses = match selection {
@@ -80,7 +84,7 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
     };
 
     let mut facts = admin_facts(listeners, warming, &statuses);
-    let outdated = outdated_route_configurations(&routes, served);
+    let outdated = outdated_route_configurations(&routes, &served);
     if !outdated.is_empty() {
         let path = by_name(ROUTES_BY_NAME, outdated.into_iter());
         let dump: ConfigDump = admin.json(&path).await?;
@@ -92,6 +96,7 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
         if served_names.contains(name.as_str()) {
             name.truncate(without_content_hash(name).len());
         }
+        kept.restore(ResourceType::Route, name);
     }
     facts.asked_at = milliseconds(SystemTime::now());
     facts.requests = requests(&statuses, update_times);

@@ -2,7 +2,7 @@
 //! what is served.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -11,12 +11,14 @@ use gateway_agent_xds::cache::Snapshot;
 use gateway_agent_xds::protocol::slots::version::published_version;
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::admin::clusters::ClusterStatuses;
+use gateway_evidence::admin::config_dump::{ConfigDump, LISTENERS};
 use gateway_inspect::parts::ResourcePart;
 use gateway_inspect::resources::ProxyResource;
 use gateway_inspect::stat_names::backends;
 use gateway_inspect::traffic::UnresponsiveProxy;
 use gateway_pipeline::PipelineOutput;
 use gateway_xds::filter_slots::{Renewals, latest_renewals, with_renewals};
+use gateway_xds::kept_names::KeptNames;
 use gateway_xds::message::json::from_json;
 use gateway_xds::table::{ResourceType, ResourcesOfType};
 use gateway_xds::without_content_hash;
@@ -233,21 +235,29 @@ async fn fetch_section(
         .json(&format!("/config_dump?resource={list}&mask={mask},error_state.details"))
         .await?;
     let mut loaded = parse_dump(&dump, section);
+    let mut kept = KeptNames::default();
+    if matches!(kind, ResourceType::Listener | ResourceType::Route) {
+        kept = admin.json::<ConfigDump>(LISTENERS).await?.kept_names(&snapshot.table);
+    }
+    let table = kept.apply(&snapshot.table);
     // A proxy whose filter slots were renewed has other names for its route configurations.
     let mut renewals = Renewals::new();
     if kind == ResourceType::Route {
         let names = loaded.iter().map(|resource| resource.name.as_str().into()).collect();
-        renewals = latest_renewals(&snapshot.table, &names);
+        renewals = latest_renewals(&table, &names);
     }
-    let table = with_renewals(&snapshot.table, &renewals);
+    let table = with_renewals(&table, &renewals);
     let sent = table.of(kind);
     drop_replaced(&mut loaded, sent);
+    // A proxy keeps the metadata for a while after the last reader has gone.
+    let with_metadata = LazyLock::new(|| kept.apply(&snapshot.table_with_metadata()));
     for resource in loaded.iter_mut().filter(|resource| sent.get(&resource.name).is_some()) {
-        // A proxy keeps the metadata for a while after the last reader has gone.
-        resource.as_served =
-            has_served_version(resource, sent) || has_served_version(resource, snapshot.table_with_metadata().of(kind));
+        resource.as_served = has_served_version(resource, sent) || has_served_version(resource, with_metadata.of(kind));
     }
     fetch_contents(admin, kind, section, &mut loaded).await?;
+    for resource in &mut loaded {
+        kept.restore(kind, &mut resource.name);
+    }
     Ok(loaded)
 }
 

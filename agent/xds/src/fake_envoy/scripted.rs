@@ -236,7 +236,8 @@ impl FakeEnvoy {
                     || names.is_some_and(|names| names.iter().any(|subscribed| subscribed == name || subscribed == "*"))
             };
             for resource in push.resources.iter().filter(|resource| wanted(&resource.name)) {
-                has.insert(resource.name.to_string(), resource.version_info());
+                let suffix = push.version_suffixes.get(&resource.name).map_or("", String::as_str);
+                has.insert(resource.name.to_string(), resource.version_info() + suffix);
             }
             for name in &push.removals {
                 has.remove(&**name);

@@ -7,9 +7,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use envoy_types::pb::envoy::config::listener::v3::Listener;
+use gateway_xds::message::decode::contents;
 use gateway_xds::table::{Resource, ResourcesOfType};
-use prost::Message as _;
+
+/// The field number of `Listener.address`.
+const ADDRESS: u32 = 2;
 
 /// What has to happen before listeners can be sent.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -31,7 +33,7 @@ pub(super) fn address_conflicts(
         return conflicts;
     }
 
-    let mut holders: BTreeMap<Vec<u8>, &Arc<str>> = BTreeMap::new();
+    let mut holders: BTreeMap<&[u8], &Arc<str>> = BTreeMap::new();
     for listener in known.iter() {
         if !removals.contains(&listener.name)
             && let Some(address) = address(listener)
@@ -41,7 +43,7 @@ pub(super) fn address_conflicts(
     }
 
     for update in updates {
-        let Some(holder) = address(update).and_then(|address| holders.get(&address).copied()) else {
+        let Some(holder) = address(update).and_then(|address| holders.get(address).copied()) else {
             continue;
         };
         if *holder == update.name {
@@ -58,16 +60,16 @@ pub(super) fn address_conflicts(
 }
 
 /// Where a listener listens, in a form that can be compared.
-fn address(resource: &Resource) -> Option<Vec<u8>> {
-    // The agent encoded the body itself, so it decodes.
-    let listener = Listener::decode(&*resource.body).ok()?;
-    Some(listener.address?.encode_to_vec())
+fn address(resource: &Resource) -> Option<&[u8]> {
+    contents(&resource.body, ADDRESS).next()
 }
 
 #[cfg(test)]
 mod tests {
     use envoy_types::pb::envoy::config::core::v3::socket_address::PortSpecifier;
     use envoy_types::pb::envoy::config::core::v3::{Address, SocketAddress, address};
+    use envoy_types::pb::envoy::config::listener::v3::Listener;
+    use prost::Message as _;
 
     use super::*;
 

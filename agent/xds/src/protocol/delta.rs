@@ -63,12 +63,16 @@ pub fn on_request(
         stream
             .preload
             .note_reported_listeners(&request.initial_resource_versions);
+        stream.listener_names.note_reported(&request.initial_resource_versions);
     }
 
     stream.apply_subscription_change(kind, change);
     if is_first {
         stream.metadata.note_reported(kind);
         stream.slots.note_reported_renewals(kind, request);
+        if kind == ResourceType::Listener && stream.listener_names.is_outdated(&stream.proxy) {
+            stream.serve_under_other_names();
+        }
         stream.follow_renewals();
         stream.catch_up(kind);
     }

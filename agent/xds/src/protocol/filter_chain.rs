@@ -18,6 +18,20 @@ pub(crate) fn encoded_chains(listener: &[u8]) -> impl Iterator<Item = &[u8]> {
     contents(listener, FILTER_CHAINS).chain(contents(listener, DEFAULT_FILTER_CHAIN))
 }
 
+/// The names of the route configurations that `listener` requests. Nothing is decoded.
+pub(crate) fn requested_routes(listener: &[u8]) -> impl Iterator<Item = &str> {
+    const FILTERS: u32 = 3;
+    // Through `typed_config`, its value and `rds`. Another kind of filter has no such name there.
+    const ROUTES_NAME: [u32; 4] = [4, 2, 3, 2];
+    let filters = encoded_chains(listener).flat_map(|chain| contents(chain, FILTERS));
+    filters.filter_map(|mut content| {
+        for number in ROUTES_NAME {
+            content = contents(content, number).next()?;
+        }
+        str::from_utf8(content).ok()
+    })
+}
+
 pub(crate) fn is_udp(listener: &[u8]) -> bool {
     contents(listener, UDP_LISTENER_CONFIG).next().is_some()
 }

@@ -4,21 +4,23 @@
 //! is not acknowledged waits for the acknowledgement: Envoy gives it once the cluster is warm. The crate's README lists
 //! each wait and its limit. `retention` says when resources are removed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use gateway_xds::message::decode::{contents, may_mention};
-use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
+use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResourceChange};
 use gateway_xds::{HASH_MARK, without_content_hash};
 
 use crate::cache::Snapshot;
+use crate::protocol::filter_chain::requested_routes;
 use crate::protocol::hold::{Hold, HoldReason};
 use crate::protocol::proxy::known::KnownResource;
-use crate::protocol::proxy::type_state::SentChange;
+use crate::protocol::proxy::type_state::{SentChange, SentTimes, TypeState};
 use crate::protocol::proxy::{ProxyState, RESUME_PAUSE};
+use crate::protocol::references::mentioned;
 
-/// How many unready clusters are searched for one by one, before all references of a resource are collected.
+/// How many clusters or route configurations are searched for one by one, before all references of a resource are collected.
 const SEARCHES: usize = 16;
 
 /// The field number of `Cluster.health_checks`.
@@ -42,8 +44,8 @@ pub(crate) struct PushGate {
     unreported_clusters: Option<Hold>,
     /// Route configurations that the proxy has in an older version, each with the hold on a listener that returns to it.
     outdated_routes: BTreeMap<Arc<str>, Hold>,
-    /// The route configurations that the proxy has, where a listener may need another one.
-    routes: Option<ResourcesOfType>,
+    /// Route configurations that the proxy lacks and that mention an unready cluster, each with the hold for that cluster.
+    unready_routes: BTreeMap<Arc<str>, Hold>,
     /// By name: the route configurations whose filters aren't in their slots yet, or the listeners that aren't preloaded.
     pub(super) unprepared: BTreeMap<Arc<str>, Hold>,
 }
@@ -65,10 +67,9 @@ impl ProxyState {
         }
         if kind == ResourceType::Listener {
             gate.outdated_routes = self.outdated_routes(snapshot, now);
-            gate.routes = self
-                .types
-                .get(&ResourceType::Route)
-                .map(|state| state.known.all().clone());
+            if let Some(routes) = self.types.get(&ResourceType::Route) {
+                gate.unready_routes = gate.new_routes_that_wait(snapshot, routes.known.all());
+            }
         }
         gate
     }
@@ -111,15 +112,20 @@ impl ProxyState {
     /// requested them, and a new listener that names them serves them at once, however old or incomplete they are.
     fn outdated_routes(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, Hold> {
         let mut outdated = BTreeMap::new();
+        let in_flight = self.sent_times(ResourceType::Route);
         for wanted in snapshot.table.of(ResourceType::Route).iter() {
-            if let Some(hold) = self.wait_for_routes(wanted, now) {
+            if let Some(hold) = self.wait_for_routes(wanted, &in_flight, now) {
                 outdated.insert(Arc::clone(&wanted.name), hold);
             }
         }
         outdated
     }
 
-    fn wait_for_routes(&self, wanted: &Resource, now: Instant) -> Option<Hold> {
+    fn sent_times(&self, kind: ResourceType) -> SentTimes<'_> {
+        self.types.get(&kind).map(TypeState::sent_times).unwrap_or_default()
+    }
+
+    fn wait_for_routes(&self, wanted: &Resource, in_flight: &SentTimes<'_>, now: Instant) -> Option<Hold> {
         if self.has_unreported_routes() {
             return self.after_reconnect(RESUME_PAUSE, now);
         }
@@ -132,9 +138,7 @@ impl ProxyState {
             // They are sent next, have their own wait, or were rejected.
             return Some(Hold::on_update(because, None));
         }
-        let mut flights = routes.in_flight.iter();
-        let flight = flights.rfind(|flight| flight.items.iter().any(|item| item.name == wanted.name))?;
-        let until = flight.sent_at + BUSY_LIMIT;
+        let until = *in_flight.get(&*wanted.name)? + BUSY_LIMIT;
         (now < until).then_some(Hold::on_update(because, Some(until)))
     }
 
@@ -149,6 +153,10 @@ impl ProxyState {
         // Envoy ACKs no cluster while any is warming. Once one is stuck, a missing ACK proves nothing about the others,
         // so the ACK of their endpoints is used instead. That comes before the first health check.
         let is_any_stuck = clusters.in_flight.iter().any(|flight| now >= flight.sent_at + limit);
+        let mut sent_endpoints = SentTimes::new();
+        if is_any_stuck {
+            sent_endpoints = self.sent_times(ResourceType::Endpoints);
+        }
         for flight in &clusters.in_flight {
             let is_overdue = now >= flight.sent_at + limit;
             let until = flight.sent_at + if is_overdue { BUSY_LIMIT } else { limit };
@@ -159,7 +167,7 @@ impl ProxyState {
                 let is_given_up = is_overdue && !self.has_namesake(&update.name);
                 let trusts_endpoints =
                     is_overdue || (is_any_stuck && contents(&update.body, HEALTH_CHECKS).next().is_none());
-                if is_given_up || (trusts_endpoints && self.has_endpoints(snapshot, &update.name)) {
+                if is_given_up || (trusts_endpoints && self.has_endpoints(snapshot, &update.name, &sent_endpoints)) {
                     continue;
                 }
                 let because = HoldReason::ClusterNotAcknowledged(Arc::clone(&update.name));
@@ -210,7 +218,7 @@ impl ProxyState {
     }
 
     /// Whether the proxy acknowledged the endpoints of the cluster `name`, or it has none to wait for.
-    fn has_endpoints(&self, snapshot: &Snapshot, name: &str) -> bool {
+    fn has_endpoints(&self, snapshot: &Snapshot, name: &str, in_flight: &SentTimes<'_>) -> bool {
         let assignments = snapshot.table.of(ResourceType::Endpoints);
         let Some(Resource { name, .. }) = assignments
             .by_usual_name(without_content_hash(name))
@@ -222,7 +230,7 @@ impl ProxyState {
         let Some(endpoints) = self.types.get(&ResourceType::Endpoints) else {
             return false;
         };
-        endpoints.known.has(name) && !endpoints.requested.contains(name) && !endpoints.is_in_flight(name)
+        endpoints.known.has(name) && !endpoints.requested.contains(name) && !in_flight.contains_key(&**name)
     }
 }
 
@@ -243,10 +251,8 @@ impl PushGate {
         {
             return Some(hold.clone());
         }
-        for (routes, hold) in &self.outdated_routes {
-            if may_mention(&resource.body, routes) && !older.is_some_and(|older| has_routes(older, routes)) {
-                return Some(hold.clone());
-            }
+        if let Some(hold) = wait_for_added_routes(&self.outdated_routes, resource, older) {
+            return Some(hold.clone());
         }
         if self.unready.is_empty() {
             return None;
@@ -256,21 +262,37 @@ impl PushGate {
         }
 
         // A listener that refers to a new route configuration times out waiting for it, and then has no routes.
-        let known_routes = older.and(self.routes.as_ref())?;
-        for routes in snapshot.routes_of(resource) {
-            if known_routes.get(&routes.name).is_none()
-                && let Some(hold) = self.wait_for_clusters(snapshot, ResourceType::Route, &routes)
+        older?;
+        wait_for_added_routes(&self.unready_routes, resource, None).cloned()
+    }
+
+    /// The route configurations of `snapshot` that aren't `known` and mention an unready cluster, with their holds.
+    fn new_routes_that_wait(&self, snapshot: &Snapshot, known: &ResourcesOfType) -> BTreeMap<Arc<str>, Hold> {
+        let mut holds = BTreeMap::new();
+        if self.unready.is_empty() {
+            return holds;
+        }
+        for change in known.changes(snapshot.table.of(ResourceType::Route)) {
+            if let XdsResourceChange::Updated(routes) = change
+                && known.get(&routes.name).is_none()
+                && let Some(hold) = self.wait_for_clusters(snapshot, ResourceType::Route, routes)
             {
-                return Some(hold.clone());
+                holds.insert(Arc::clone(&routes.name), hold.clone());
             }
         }
-        None
+        holds
     }
 
     /// The hold on a filter with this `config`, if it calls a cluster that isn't ready.
     pub(super) fn holds_filter(&self, config: &[u8]) -> Option<&Hold> {
-        let unready = self.unready.iter().find(|(cluster, _)| may_mention(config, cluster));
-        unready.map(|(_, hold)| hold).or(self.unreported_clusters.as_ref())
+        let hold = if self.unready.len() <= SEARCHES {
+            let unready = self.unready.iter().find(|(cluster, _)| may_mention(config, cluster));
+            unready.map(|(_, hold)| hold)
+        } else {
+            let clusters = mentioned(config, |name| Some(Arc::clone(self.unready.get_key_value(name)?.0)));
+            clusters.first().and_then(|cluster| self.unready.get(cluster))
+        };
+        hold.or(self.unreported_clusters.as_ref())
     }
 
     /// The hold on `resource`, if it mentions an unready cluster.
@@ -286,6 +308,25 @@ impl PushGate {
         let clusters = snapshot.clusters_of(kind, resource);
         clusters.iter().find_map(|cluster| self.unready.get(cluster))
     }
+}
+
+/// The hold among `holds` for a route configuration that `listener` requests, and that its `older` version doesn't.
+fn wait_for_added_routes<'h>(
+    holds: &'h BTreeMap<Arc<str>, Hold>,
+    listener: &Resource,
+    older: Option<&KnownResource>,
+) -> Option<&'h Hold> {
+    if holds.len() <= SEARCHES {
+        let is_added =
+            |routes: &str| may_mention(&listener.body, routes) && !older.is_some_and(|older| has_routes(older, routes));
+        return holds.iter().find(|(routes, _)| is_added(routes)).map(|(_, hold)| hold);
+    }
+    let mut of_older = BTreeSet::new();
+    if let Some(KnownResource::Sent(older)) = older {
+        of_older.extend(requested_routes(&older.body));
+    }
+    let mut added = requested_routes(&listener.body).filter(|routes| !of_older.contains(routes));
+    added.find_map(|routes| holds.get(routes))
 }
 
 /// Whether `listener` is known to request the route configuration `routes`.

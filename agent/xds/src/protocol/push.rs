@@ -8,6 +8,7 @@ use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
 
 use crate::cache::Snapshot;
 use crate::protocol::gate::PushGate;
+use crate::protocol::listener_names::add_sockets;
 use crate::protocol::preload::delivery::PreloadChange;
 use crate::protocol::preload::listener::NAME as PRELOAD_NAME;
 use crate::protocol::proxy::changes::ReadyChanges;
@@ -44,6 +45,7 @@ impl XdsStream {
         }
         self.follow_startup(now);
         self.follow_metadata(now);
+        self.resend_unmarked_listeners();
 
         // Then the types, each before those that refer to it. A round that sends nothing may still settle names that
         // another type waits for, so it is repeated.
@@ -110,6 +112,14 @@ impl XdsStream {
         }
         if self.metadata.advance(&self.proxy, now) {
             self.serve_published();
+        }
+    }
+
+    fn resend_unmarked_listeners(&mut self) {
+        for name in self.listener_names.take_unmarked(&self.proxy) {
+            if let Some(listeners) = self.proxy.types.get_mut(&ResourceType::Listener) {
+                listeners.resend(name);
+            }
         }
     }
 
@@ -322,6 +332,9 @@ impl XdsStream {
             push.version_suffixes = self.slots.bind_routes(&self.proxy, &mut push.resources);
         } else if kind == ResourceType::Listener {
             push.version_suffixes = self.slots.renewal_suffixes(&push.resources);
+            if self.supports_preload {
+                add_sockets(&push.resources, &mut push.version_suffixes);
+            }
         }
         self.send_again(ResourceType::Endpoints, &warming_clusters);
         self.send_again(ResourceType::Secret, &secret_users);

@@ -9,10 +9,11 @@ use std::time::{Duration, Instant};
 
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DeltaDiscoveryResponse};
 use gateway_xds::table::{Resource, ResourceType};
-use gateway_xds::without_hashes;
+use gateway_xds::{with_usual_names, without_content_hash, without_hashes};
 
 use crate::cache::Snapshot;
 use crate::protocol::hold::Hold;
+use crate::protocol::listener_names::ListenerNames;
 use crate::protocol::metadata::MetadataOrder;
 use crate::protocol::preload::delivery::Preload;
 use crate::protocol::proxy::ProxyState;
@@ -77,7 +78,8 @@ pub struct XdsStream {
     pub(crate) default_drain_time: Duration,
     /// Whether the proxy gets listeners with filter slots, if its fleet has them.
     pub supports_slots: bool,
-    /// Whether the proxy is an Envoy that can get the [preload listener](super::preload).
+    /// Whether the proxy is an Envoy that can get the [preload listener](super::preload), and keeps the names of its
+    /// listeners.
     pub(crate) supports_preload: bool,
     pub(super) proxy: ProxyState,
     /// Whether a resource that the proxy got on an earlier stream was replaced.
@@ -85,6 +87,7 @@ pub struct XdsStream {
     pub(super) responses: u64,
     pub(super) startup: Startup,
     pub(super) metadata: MetadataOrder,
+    pub(super) listener_names: ListenerNames,
     pub(super) slots: ProxySlots,
     pub(super) preload: Preload,
     pub(super) retention: Retention,
@@ -113,6 +116,7 @@ impl XdsStream {
                 Startup::Done
             },
             metadata: MetadataOrder::default(),
+            listener_names: ListenerNames::default(),
             slots: ProxySlots::default(),
             preload: Preload::default(),
             retention: Retention::default(),
@@ -137,6 +141,9 @@ impl XdsStream {
         if !self.supports_slots && snapshot.table.slot_inputs().is_some() {
             snapshot = snapshot.variant(Arc::new(snapshot.table.without_slots()));
         }
+        if self.supports_preload {
+            snapshot = self.listener_names.with_kept_names(&self.proxy, snapshot);
+        }
         snapshot = self.slots.with_renewals(snapshot);
         self.departed.note_removals(&self.proxy, &snapshot);
         self.preload.forget_requests();
@@ -157,13 +164,29 @@ impl XdsStream {
         if !self.slots.has_later_renewal() {
             return false;
         }
+        self.serve_under_other_names();
+        true
+    }
+
+    /// Serves the snapshot again, when more is known about the proxy's names.
+    pub(super) fn serve_under_other_names(&mut self) {
         self.serve_published();
         if let Some(snapshot) = &self.proxy.snapshot {
             for (kind, state) in &mut self.proxy.types {
                 state.known.recognise(snapshot.table.of(*kind));
             }
         }
-        true
+    }
+
+    /// The usual name in the published snapshot of the resource that the proxy has as `name`.
+    pub(crate) fn usual_name(&self, kind: ResourceType, name: &str) -> Arc<str> {
+        let in_table = self.listener_names.kept().name_in_table(kind, name);
+        without_content_hash(in_table.as_deref().unwrap_or(name)).into()
+    }
+
+    /// `message`, which is about the proxy's resources, with their usual names in the published snapshot.
+    pub(crate) fn with_usual_names(&self, message: &str) -> String {
+        with_usual_names(&self.listener_names.kept().with_names_of_table(message)).into_owned()
     }
 
     /// When to call [`Self::poll`] again though nothing happened.
@@ -242,13 +265,15 @@ impl XdsStream {
         self.proxy.is_quiet()
     }
 
-    /// The resource of the published snapshot that this `version` stands for. The proxy may get it with more metadata, or
-    /// without slots.
+    /// The resource of the published snapshot that this `version` stands for. The proxy may get it with more metadata,
+    /// without slots, or under another name.
     pub(crate) fn published_resource(&self, kind: ResourceType, name: &str, version: u64) -> Option<&Arc<Resource>> {
         self.proxy
             .wanted(kind)?
             .get(name)
             .filter(|sent| sent.version == version)?;
+        let in_table = self.listener_names.kept().name_in_table(kind, name);
+        let name = in_table.as_deref().unwrap_or(name);
         let published = self.published.as_ref()?.table.of(kind);
         // A listener may have several route configurations with one plain name. A renewed one keeps its version.
         let namesakes = || published.by_usual_name(without_hashes(name));
@@ -263,7 +288,7 @@ impl XdsStream {
         self.slots.take_renewed_routes()
     }
 
-    /// The next ECDS response. Call it when [`Self::poll`] has nothing.
+    /// The next ECDS response. [`Self::poll`] queues them.
     pub(crate) fn next_slot_response(&mut self) -> Option<DeltaDiscoveryResponse> {
         self.slots.next_response()
     }

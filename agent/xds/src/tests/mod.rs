@@ -2,6 +2,7 @@
 
 mod authentication;
 mod delta;
+mod listener_names;
 mod metadata;
 mod model;
 mod ordering;

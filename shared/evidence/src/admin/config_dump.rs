@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use gateway_api::kubernetes::metadata::Timestamp;
-use gateway_xds::table::ResourcesOfType;
+use gateway_xds::kept_names::{KeptNames, ProxyListeners};
+use gateway_xds::table::{ResourceType, ResourcesOfType, XdsResources};
 use gateway_xds::without_content_hash;
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 
 use super::clusters::ClusterStatuses;
 use crate::live::{AdminFacts, ClusterRequestCount};
@@ -45,11 +45,17 @@ pub struct ConfigDump {
 #[serde(default)]
 struct DumpEntry {
     name: Option<String>,
-    active_state: Option<IgnoredAny>,
-    warming_state: Option<IgnoredAny>,
+    active_state: Option<ListenerState>,
+    warming_state: Option<ListenerState>,
     cluster: NameOnly,
     last_updated: Option<Timestamp>,
     route_config: RouteConfig,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ListenerState {
+    version_info: String,
 }
 
 #[derive(Default, Deserialize)]
@@ -96,6 +102,30 @@ impl ConfigDump {
     pub fn active_listeners(&self) -> usize {
         let listeners = self.configs.iter();
         listeners.filter(|listener| listener.active_state.is_some()).count()
+    }
+
+    /// The names under which a proxy with these listeners has the resources that it is `sent`.
+    #[doc(hidden)]
+    pub fn kept_names(&self, sent: &XdsResources) -> KeptNames {
+        let mut proxy = ProxyListeners::default();
+        for listener in &self.configs {
+            if let Some(name) = &listener.name
+                && let Some(state) = listener.warming_state.as_ref().or(listener.active_state.as_ref())
+            {
+                proxy.add_reported(name, &state.version_info);
+            }
+        }
+        KeptNames::new(sent, &proxy)
+    }
+
+    /// Gives the listeners that have `kept` their names those of the table.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_listener_names_of_table(mut self, kept: &KeptNames) -> Self {
+        for name in self.configs.iter_mut().filter_map(|config| config.name.as_mut()) {
+            kept.restore(ResourceType::Listener, name);
+        }
+        self
     }
 
     /// The names of its route configurations.

@@ -1,17 +1,16 @@
 //! Decides whether a fleet can have slots, and reads from its IR what they need.
 
-use std::collections::BTreeSet;
-
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_ir::patch::EnvoyPatchPolicy;
 use gateway_ir::xds::Xds;
 
-use super::no_slots::{MAX_FILTER_CHAINS, NoSlots};
+use super::no_slots::NoSlots;
 use super::patch_targets::may_touch_filters;
+use crate::listener::filter_chain::route_config_name;
 use crate::listener::late_headers::standing_local_reply_config;
 use crate::listener::sockets::listeners_by_port;
 use crate::options::XdsBuildOptions;
-use crate::table::slot_plan::SlotInputs;
+use crate::table::slot_plan::{SlotInputs, Tenants};
 
 impl SlotInputs {
     /// The inputs for the fleet with this `ir`.
@@ -32,25 +31,39 @@ impl SlotInputs {
         }
 
         let mut inputs = Self::default();
-        let mut chains = BTreeSet::new();
         for ((_, number), port) in listeners_by_port(ir) {
             if !port.http.is_empty() && !port.tcp.is_empty() {
                 inputs.mixed_ports.insert(number);
             }
-            for listener in &port.http {
-                let route_config = port.route_config(listener, options);
+            let first_plaintext = port.http.iter().find(|listener| listener.tls.is_none());
+            let with_tls = port.http.iter().filter(|listener| listener.tls.is_some());
+            for listener in with_tls.chain(first_plaintext) {
                 // A listener with invalid headers has no filter chain.
-                if chains.insert(route_config.clone())
-                    && let Ok(Some(config)) = standing_local_reply_config(listener)
-                {
-                    inputs.local_replies.insert(route_config, config);
+                if let Ok(Some(config)) = standing_local_reply_config(listener) {
+                    inputs
+                        .local_replies
+                        .insert(route_config_name(listener, options), config);
                 }
             }
         }
-        if chains.len() > MAX_FILTER_CHAINS {
-            return Err(NoSlots::TooManyChains(chains.len()));
-        }
         Ok(inputs)
+    }
+
+    /// The same, with only the slots that their own filters need for these `tenants`.
+    #[must_use]
+    pub fn with_tenants(self, tenants: Tenants) -> Self {
+        Self { tenants, ..self }
+    }
+
+    /// Whether the HTTPS listener with this name in the IR is a tenant. A table can be older than the objects, so only the
+    /// name decides.
+    pub(super) fn is_tenant(&self, listener: &str) -> bool {
+        match self.tenants {
+            Tenants::None => false,
+            // `namespace/gateway/listener` has the ListenerSet's namespace and name before its last part.
+            Tenants::ListenerSets => listener.split('/').count() > 3,
+            Tenants::MergedGateways => true,
+        }
     }
 }
 

@@ -18,7 +18,7 @@ mod parts;
 mod patch_targets;
 mod path_steps;
 mod plan;
-mod renewal;
+pub(crate) mod renewal;
 mod routes;
 
 pub use assignment::{SlotContent, StateLoss};
@@ -27,4 +27,4 @@ pub use kinds::{SLOT_TYPE_URL, refusing_filter, slot_filter_types, slot_resource
 pub use no_slots::NoSlots;
 pub use renewal::{Renewals, latest_renewals, renewed_name, with_renewals};
 
-pub use crate::table::slot_plan::{SlotFilter, SlotInputs, SlotPlan};
+pub use crate::table::slot_plan::{SlotFilter, SlotInputs, SlotPlan, Tenants};

@@ -5,9 +5,6 @@ use std::fmt;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::kubernetes::metadata::ObjectKey;
 
-/// The slots of a filter chain take 35 KiB of its listener, and 24 subscriptions in each proxy.
-pub(super) const MAX_FILTER_CHAINS: usize = 100;
-
 /// Why a fleet has Envoy Gateway's list of filters. Of several causes, this is the first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NoSlots {
@@ -26,8 +23,6 @@ pub enum NoSlots {
         /// Its index in `spec.jsonPatches`.
         index: usize,
     },
-    /// The fleet has this many HTTP filter chains.
-    TooManyChains(usize),
 }
 
 impl NoSlots {
@@ -48,7 +43,6 @@ impl NoSlots {
             Self::OldEnvoy(_) => "upgrade Envoy on all its proxies",
             Self::ExtensionServer => "remove the extension server from the agent's configuration",
             Self::Patch { .. } => "replace that patch with a policy, or narrow its path to fields outside the filters",
-            Self::TooManyChains(_) => "spread the listeners over Gateways with their own proxies",
         }
     }
 }
@@ -69,10 +63,6 @@ impl fmt::Display for NoSlots {
                 "spec.jsonPatches[{index}] of EnvoyPatchPolicy {policy} can change HTTP filters"
             ),
             Self::Patch { policy: None, .. } => out.write_str("an EnvoyPatchPolicy can change HTTP filters"),
-            Self::TooManyChains(chains) => write!(
-                out,
-                "its proxies have {chains} HTTPS listeners and HTTP ports, and the limit is {MAX_FILTER_CHAINS}"
-            ),
         }
     }
 }

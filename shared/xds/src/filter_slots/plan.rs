@@ -2,6 +2,9 @@
 //!
 //! The filters that stay in the listener divide the others into blocks. A block has twice as many slots as it has room
 //! for filters, so that any next version fits beside the one that serves.
+//!
+//! A slot takes 1.5 KiB of its listener, and a subscription in each proxy. A port can have thousands of tenants, so their
+//! blocks have no room until they have a filter. The number of slots never depends on another filter chain.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -15,6 +18,7 @@ use super::kinds::{self, config_of, message_name, packed_config, place_and_reach
 use super::parts::{SplitFilter, SplitPart};
 use super::routes::{FilteredRoute, RouteConfigs, configs_for, filtered_routes};
 use super::{basic_auth, jwt, local_rate_limit};
+use crate::filter_hash::without_hashes;
 use crate::http_filters::health_check;
 use crate::listener::header_mutation;
 use crate::message::encode::encode;
@@ -30,17 +34,28 @@ use crate::table::slot_plan::{FilterPart, ListedFilter, SlotFilter, SlotPlan};
 const ROOM: usize = 12;
 /// The same for a block before a filter of the listener's own, where only four kinds are.
 const EARLY_ROOM: usize = 4;
+/// The same for a tenant's block that has a filter.
+const TENANT_ROOM: usize = 2;
 
 /// What a plan needs of a connection manager.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct ManagerFilters {
     /// Envoy Gateway's list.
     pub(super) filters: Vec<HttpFilter>,
-    /// The hash of its route configuration's plain name, and of its client settings.
-    pub(super) settings: u64,
+    /// The name of its route configuration in that list.
+    pub(super) route_config: Arc<str>,
+    /// Its client settings.
+    pub(super) settings: Vec<u8>,
+    pub(super) has_tls: bool,
     pub(super) reads_processor_state: bool,
+}
+
+/// How a fleet uses a connection manager.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct ManagerUse {
     /// Whether TCP and QUIC both have it. Each then has its own instance of a filter, which would double a limit.
     pub(super) is_repeated: bool,
+    pub(super) is_tenant: bool,
 }
 
 /// The filters of a connection manager with slots.
@@ -72,7 +87,7 @@ pub(super) fn reads_processor_state(encoded: &[u8]) -> bool {
 }
 
 /// The layout of `manager` for its encoded `route_config`.
-pub(super) fn layout(manager: &ManagerFilters, route_config: &[u8]) -> ManagerLayout {
+pub(super) fn layout(manager: &ManagerFilters, usage: ManagerUse, route_config: &[u8]) -> ManagerLayout {
     let has_processor = manager
         .filters
         .iter()
@@ -106,7 +121,10 @@ pub(super) fn layout(manager: &ManagerFilters, route_config: &[u8]) -> ManagerLa
         );
         if is_fixed(filter) {
             let previous = blocks.last();
-            let room = least_room(previous.map(|(_, fixed)| fixed), filter);
+            let mut room = least_room(previous.map(|(_, fixed)| fixed), filter);
+            if usage.is_tenant {
+                room = if members.is_empty() { 0 } else { TENANT_ROOM };
+            }
             let first_slot = previous.map_or(0, |(slots, _)| slots.end);
             blocks.push((
                 add_block(&mut plan, std::mem::take(&mut members), first_slot, room),
@@ -114,18 +132,18 @@ pub(super) fn layout(manager: &ManagerFilters, route_config: &[u8]) -> ManagerLa
             ));
         } else if !filter.disabled || configured.contains(filter.name.as_str()) {
             // The list can have empty filters for Lua, which take no room.
-            members.push((filter, Placement::of(filter, manager, &routes, may_be_recomputed)));
+            members.push((filter, Placement::of(filter, usage, &routes, may_be_recomputed)));
         }
         may_be_recomputed |= recomputes_route;
     }
     add_order(&mut plan, &routes);
 
-    let mut hash = Xxh3::with_seed(manager.settings);
+    plan.layout.settings.clone_from(&manager.settings);
     for (slots, fixed) in &blocks {
-        hash.update(&(slots.len() as u64).to_le_bytes());
-        hash.update(&encode(fixed));
+        plan.layout.blocks.extend((slots.len() as u64).to_le_bytes());
+        plan.layout.blocks.extend(encode(fixed));
     }
-    let hash = NameHash(hash.digest());
+    let hash = plan.layout.hash_for(without_hashes(&manager.route_config));
     plan.slots = slot_names(hash, blocks.last().map_or(0, |(slots, _)| slots.end));
     ManagerLayout {
         hash,
@@ -165,15 +183,10 @@ enum Placement<'r> {
 }
 
 impl<'r> Placement<'r> {
-    fn of(
-        filter: &HttpFilter,
-        manager: &ManagerFilters,
-        routes: &[FilteredRoute<'r>],
-        may_be_recomputed: bool,
-    ) -> Self {
+    fn of(filter: &HttpFilter, usage: ManagerUse, routes: &[FilteredRoute<'r>], may_be_recomputed: bool) -> Self {
         if let Some(config) = config_of(filter) {
             Self::Jwt(Box::new(config))
-        } else if config_of::<LocalRateLimit>(filter).is_some() && !manager.is_repeated {
+        } else if config_of::<LocalRateLimit>(filter).is_some() && !usage.is_repeated {
             Self::Limits(configs_for(&filter.name, routes))
         } else if let Some(config) = basic_auth::without_users(filter)
             // A request that has moved to another route is checked against the filter's own users.

@@ -10,6 +10,7 @@ use memchr::memmem;
 
 use super::plan::{slot_names, slot_prefix};
 use crate::table::hashed_name::{HASH_MARK, NameHash, without_content_hash};
+use crate::table::slot_plan::SlotPlan;
 use crate::table::{FleetSlots, Resource, ResourceType, XdsResources};
 
 /// The lowest bit of a hash that a name shows.
@@ -92,6 +93,22 @@ pub fn with_renewals(table: &XdsResources, renewals: &Renewals) -> XdsResources 
         listed: Arc::clone(&slots.listed),
     }));
     renewed
+}
+
+/// `plan` with the slots that it would have if its route configuration had this `plain_name`.
+pub(crate) fn plan_under(plan: &SlotPlan, plain_name: &str) -> SlotPlan {
+    SlotPlan {
+        slots: slot_names(plan.layout.hash_for(plain_name), plan.slots.len()),
+        ..plan.clone()
+    }
+}
+
+/// The encoded `listener` with the slots of the route configuration `new` in the place of those of `old`.
+pub(crate) fn with_slot_names(listener: Vec<u8>, old: &str, new: &str) -> Vec<u8> {
+    let (Some(old_hash), Some(hash)) = (hash_of(old), hash_of(new)) else {
+        return listener;
+    };
+    with_replacements(&listener, &[(slot_prefix(old_hash), slot_prefix(hash))]).unwrap_or(listener)
 }
 
 /// `encoded` with each old text replaced by a new one of equal length. `None` if it has none of them.

@@ -35,7 +35,7 @@ use super::telemetry::access_log::{self, access_logs};
 
 const BUFFER_LIMIT: u32 = 32 * 1024;
 const ACCEPT_PER_EVENT: u32 = 1;
-const TLS_INSPECTOR: &str = "envoy.filters.listener.tls_inspector";
+pub(crate) const TLS_INSPECTOR: &str = "envoy.filters.listener.tls_inspector";
 
 /// A TCP listener without filters.
 pub(super) fn tcp_listener(
@@ -92,8 +92,8 @@ pub(super) fn quic_listener(
     })
 }
 
-/// The Envoy listener's name: by port with `XDSNameSchemeV2`, otherwise that of the first IR listener, so that it
-/// drains when that listener is removed.
+/// The Envoy listener's name: by port with `XDSNameSchemeV2`, otherwise that of the first IR listener. A proxy
+/// [keeps the name](crate::kept_names) that it has.
 pub(super) fn listener_name(core: &CoreListenerDetails, protocol: Protocol, options: &XdsBuildOptions) -> String {
     if !options.name_scheme_v2 {
         return core.name.clone();

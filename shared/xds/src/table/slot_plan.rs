@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rustc_hash::FxHashMap;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
+use super::hashed_name::NameHash;
 use crate::message::pb::hcm::LocalReplyConfig;
 
 /// What the layout with slots needs from the IR, because a table doesn't show it.
@@ -16,6 +18,19 @@ pub struct SlotInputs {
     pub(crate) local_replies: BTreeMap<String, LocalReplyConfig>,
     /// The ports on which a TLSRoute can join HTTPS listeners.
     pub(crate) mixed_ports: BTreeSet<u32>,
+    pub(crate) tenants: Tenants,
+}
+
+/// The HTTPS listeners of which a port can have any number. They get only the slots that their own filters need.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Tenants {
+    /// No listener is a tenant.
+    #[default]
+    None,
+    /// Those of ListenerSets.
+    ListenerSets,
+    /// All, because the fleet has merged Gateways.
+    MergedGateways,
 }
 
 /// The slots of one route configuration, and the filters that its routes need in them.
@@ -27,6 +42,23 @@ pub struct SlotPlan {
     pub(crate) filters: Vec<SlotFilter>,
     /// What has become of each filter of that list, by its name there.
     pub(crate) listed: FxHashMap<String, ListedFilter>,
+    pub(crate) layout: LayoutIdentity,
+}
+
+/// What the hash in the names of a route configuration and of its slots is made from, besides its plain name.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct LayoutIdentity {
+    /// The client settings of the connection manager.
+    pub(crate) settings: Vec<u8>,
+    /// Each filter that stays in the listener, after the number of slots before it.
+    pub(crate) blocks: Vec<u8>,
+}
+
+impl LayoutIdentity {
+    pub(crate) fn hash_for(&self, plain_name: &str) -> NameHash {
+        let seed = xxh3_64(&[plain_name.as_bytes(), &self.settings].concat());
+        NameHash(xxh3_64_with_seed(&self.blocks, seed))
+    }
 }
 
 /// A filter that needs a slot.

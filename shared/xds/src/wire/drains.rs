@@ -6,15 +6,13 @@ use std::sync::Arc;
 use gateway_api::envoy_extension_policy::ext_proc::ExtProcBodyProcessingMode;
 use gateway_ir::extensions::ext_proc::ExtProc;
 use gateway_ir::xds::Xds;
+use rustc_hash::FxHashSet;
 
-use super::shapes::{FieldContent, LISTENER, content_at, shaped_fields, text};
+use super::kept_names::{KeptNames, ProxyListeners};
+use super::shapes::{CHAIN_NAME, FieldContent, LISTENER, LISTENER_FILTERS, content_at, shaped_fields, text};
 use crate::listener::sockets::listeners_by_port;
 use crate::options::XdsBuildOptions;
 use crate::table::{ResourceType, XdsResources};
-
-/// The field numbers of `Listener.listener_filters` and `FilterChain.name`.
-const LISTENER_FILTERS: u32 = 9;
-const CHAIN_NAME: u32 = 7;
 
 impl XdsResources {
     /// The IR routes whose connections drain when a proxy with these resources of `ir` gets the `newer` ones, by IR listener.
@@ -78,6 +76,12 @@ impl XdsResources {
 
     /// A chain is named like its route configuration, or after its TCP or TLS route.
     fn drained_chains(&self, newer: &Self) -> BTreeSet<String> {
+        let mut proxy = ProxyListeners::default();
+        for listener in self.of(ResourceType::Listener).iter() {
+            proxy.add_sent(listener);
+        }
+        let newer = KeptNames::new(newer, &proxy).apply(newer);
+
         let mut drained = BTreeSet::new();
         for old in self.of(ResourceType::Listener).iter() {
             let new = newer.of(ResourceType::Listener).get(&old.name);
@@ -110,9 +114,9 @@ fn is_needed_by_streams(processor: &ExtProc) -> bool {
     is_streamed && processor.fail_open != Some(true) && processor.shadow_mode != Some(true)
 }
 
-fn settings_and_chains(listener: &[u8]) -> (Vec<&[u8]>, BTreeSet<&[u8]>) {
+fn settings_and_chains(listener: &[u8]) -> (Vec<&[u8]>, FxHashSet<&[u8]>) {
     let mut settings = Vec::new();
-    let mut chains = BTreeSet::new();
+    let mut chains = FxHashSet::default();
     for field in shaped_fields(listener, LISTENER) {
         if matches!(field.part, Some(FieldContent::Proxy(_))) && field.number != LISTENER_FILTERS {
             chains.insert(field.content);

@@ -11,6 +11,7 @@
 
 mod drains;
 mod items;
+pub mod kept_names;
 mod names;
 pub(crate) mod owners;
 pub(crate) mod reader;

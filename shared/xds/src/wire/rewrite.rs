@@ -20,8 +20,8 @@ use crate::table::hashed_name::NameHash;
 
 /// Spare bytes, so that the result rarely outgrows its buffer.
 const SPARE_CAPACITY: usize = 1024;
-/// How many changed names are searched for, before it is cheaper to copy everything again.
-const MAX_SEARCHES: usize = 16;
+/// How many texts are searched for. With more changed names, similar ones are found by their common beginning.
+const MAX_SEARCHES: usize = 8;
 /// The field number of `JwksAsyncFetch.fast_listener`.
 const FAST_LISTENER: u32 = 1;
 /// The field numbers of `http_health_check.host` and `grpc_health_check.authority`.
@@ -30,17 +30,32 @@ const CHECKED_HOSTS: [(u32, u32); 2] = [(8, 1), (11, 2)];
 /// The usual names whose references have to be written again.
 #[derive(Debug, Default)]
 pub(super) struct RenamedResources {
-    names: Vec<Finder<'static>>,
+    /// Each name begins with one of these. They are sorted.
+    prefixes: Vec<Finder<'static>>,
     is_everything: bool,
 }
 
 impl RenamedResources {
     pub(super) fn add(&mut self, name: &str) {
-        if self.names.len() < MAX_SEARCHES {
-            self.names.push(Finder::new(name).into_owned());
-        } else {
-            self.add_everything();
+        let name = name.as_bytes();
+        if self.prefixes.iter().any(|prefix| name.starts_with(prefix.needle())) {
+            return;
         }
+        self.insert(name);
+        if self.prefixes.len() <= MAX_SEARCHES {
+            return;
+        }
+        let neighbors = self.prefixes.iter().zip(self.prefixes.iter().skip(1));
+        let common = neighbors.map(|(one, next)| common_prefix(one.needle(), next.needle()));
+        let longest = common.max_by_key(Vec::len).unwrap_or_default();
+        self.insert(&longest);
+    }
+
+    /// Adds `new` in the place of the prefixes that begin with it.
+    fn insert(&mut self, new: &[u8]) {
+        self.prefixes.retain(|prefix| !prefix.needle().starts_with(new));
+        let index = self.prefixes.partition_point(|prefix| prefix.needle() < new);
+        self.prefixes.insert(index, Finder::new(new).into_owned());
     }
 
     pub(super) const fn add_everything(&mut self) {
@@ -48,12 +63,20 @@ impl RenamedResources {
     }
 
     pub(super) const fn is_empty(&self) -> bool {
-        self.names.is_empty() && !self.is_everything
+        self.prefixes.is_empty() && !self.is_everything
     }
 
     pub(super) fn may_be_in(&self, encoded: &[u8]) -> bool {
-        self.is_everything || self.names.iter().any(|name| name.find(encoded).is_some())
+        self.is_everything || self.prefixes.iter().any(|prefix| prefix.find(encoded).is_some())
     }
+}
+
+fn common_prefix(one: &[u8], other: &[u8]) -> Vec<u8> {
+    let equal = one
+        .iter()
+        .zip(other)
+        .take_while(|(byte, other_byte)| byte == other_byte);
+    equal.map(|(byte, _)| *byte).collect()
 }
 
 /// An earlier version of a message, and how it was sent. Both are empty if there is none.
@@ -378,6 +401,19 @@ mod tests {
     fn strip_after(message: &[u8], source: &[u8], sent: &[u8]) -> Vec<u8> {
         let earlier = EarlierMessage { source, sent };
         WireRewriter::new(&WireNames::default(), false).route_config(message, earlier, &RenamedResources::default())
+    }
+
+    #[test]
+    fn many_renamed_resources_of_one_tenant_are_all_found_and_concern_no_other_tenant() {
+        let mut names = vec!["securitypolicy/shop/login".to_owned()];
+        names.extend((0..100).map(|route| format!("httproute/shop/t7-{route}/rule/0")));
+        let mut renamed = RenamedResources::default();
+        for name in &names {
+            renamed.add(name);
+        }
+        assert!(renamed.prefixes.len() <= MAX_SEARCHES);
+        assert!(names.iter().all(|name| renamed.may_be_in(name.as_bytes())));
+        assert!(!renamed.may_be_in(b"httproute/shop/t8-1/rule/0"));
     }
 
     #[test]

@@ -7,6 +7,8 @@ use FieldContent::{
     KeyFetch, Label, Message, Metadata, Oidc, Proxy, ReadsCluster, RouteConfig, Secret, Tracing,
 };
 
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
 use crate::message::decode::{contents, fields};
 
 /// The fields of a message that matter: the number, the name in Envoy's API, and the content.
@@ -73,17 +75,25 @@ pub(super) enum ClusterRole {
 pub(super) const NAME: u32 = 1;
 pub(super) const VALUE: u32 = 2;
 
+/// Field numbers of `Listener`, and that of `FilterChain.name`.
+const ADDRESS: u32 = 2;
+pub(super) const LISTENER_FILTERS: u32 = 9;
+pub(super) const DEFAULT_CHAIN: u32 = 25;
+pub(super) const CHAIN_NAME: u32 = 7;
+/// Its `address`, `udp_listener_config` and `enable_reuse_port`.
+const SOCKET_FIELDS: [u32; 3] = [ADDRESS, 18, 29];
+
 pub(super) const LISTENER: Shape = &[
     (NAME, "name", Label),
     (3, "filter_chains", Proxy(FILTER_CHAIN)),
-    (9, "listener_filters", Proxy(LISTENER_FILTER)),
+    (LISTENER_FILTERS, "listener_filters", Proxy(LISTENER_FILTER)),
     (22, "access_log", AccessLog),
-    (25, "default_filter_chain", Proxy(FILTER_CHAIN)),
+    (DEFAULT_CHAIN, "default_filter_chain", Proxy(FILTER_CHAIN)),
 ];
 
 const FILTER_CHAIN: Shape = &[
     (3, "filters", Message(&[(4, "typed_config", Any(NETWORK_FILTERS))])),
-    (7, "name", Label),
+    (CHAIN_NAME, "name", Label),
 ];
 
 const NETWORK_FILTERS: KnownTypes = &[
@@ -302,6 +312,18 @@ pub(super) fn content_at<'m>(mut message: &'m [u8], path: &[u32]) -> Option<&'m 
         message = contents(message, *number).next()?;
     }
     Some(message)
+}
+
+/// A hash of the socket of an encoded `listener`. `None` if it has no address.
+pub(super) fn socket(listener: &[u8]) -> Option<u64> {
+    content_at(listener, &[ADDRESS])?;
+    let mut hash = 0;
+    for field in shaped_fields(listener, &[]) {
+        if SOCKET_FIELDS.contains(&field.number) {
+            hash = xxh3_64_with_seed(field.whole, hash);
+        }
+    }
+    Some(hash)
 }
 
 /// The content of a field as text; empty if it is none.

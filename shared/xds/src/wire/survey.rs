@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use rustc_hash::FxHashSet;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::items::EarlierItems;
@@ -11,7 +12,8 @@ use super::shapes::{
     self, ClusterRole, FieldContent, NAME, Shape, VALUE, content_at, packed_part, shaped_fields, text,
 };
 use super::uses::{ALL_DESTINATIONS, NameUse, ResourceUse};
-use crate::message::decode::{contents, fields};
+use crate::listener::TLS_INSPECTOR;
+use crate::message::decode::{contents, fields, may_mention};
 use crate::message::metadata::other_namespaces;
 use crate::table::ResourceType;
 use crate::table::route_configuration::route_name;
@@ -32,6 +34,8 @@ pub(super) struct UseChanges {
 struct Site<'n> {
     kind: ResourceType,
     name: &'n Arc<str>,
+    /// What tells the filter chains of a listener from equal ones of another.
+    seed: u64,
 }
 
 impl UseChanges {
@@ -39,11 +43,24 @@ impl UseChanges {
     pub(super) fn compare(&mut self, kind: ResourceType, name: &Arc<str>, old: &[u8], new: &[u8]) {
         let shape = match kind {
             ResourceType::Cluster => shapes::CLUSTER,
-            ResourceType::Listener => shapes::LISTENER,
+            ResourceType::Listener => return self.compare_listeners(name, old, new),
             ResourceType::Route => shapes::ROUTE_CONFIGURATION,
             ResourceType::Endpoints | ResourceType::Secret | ResourceType::Runtime => return,
         };
-        self.compare_messages(Site { kind, name }, shape, old, new);
+        self.compare_messages(Site { kind, name, seed: 0 }, shape, old, new);
+    }
+
+    /// Searches each field on its own, so that a filter chain which both versions have is skipped.
+    fn compare_listeners(&mut self, name: &Arc<str>, old: &[u8], new: &[u8]) {
+        let old_fields = listener_fields(name, old);
+        let new_fields = listener_fields(name, new);
+        let uses_in = |&(seed, field): &(u64, &[u8])| {
+            let kind = ResourceType::Listener;
+            own_uses(Site { kind, name, seed }, shapes::LISTENER, false, field)
+        };
+        self.removed
+            .extend(old_fields.difference(&new_fields).flat_map(uses_in));
+        self.added.extend(new_fields.difference(&old_fields).flat_map(uses_in));
     }
 
     /// Compares two versions of the text that changes the proxies' bootstrap.
@@ -86,10 +103,21 @@ impl UseChanges {
     }
 }
 
+/// The distinct fields of `listener`, each with the seed of its site.
+fn listener_fields<'l>(name: &str, listener: &'l [u8]) -> FxHashSet<(u64, &'l [u8])> {
+    // A listener that tells server names apart is shared, and has the name of whichever Gateway listener is first.
+    let is_shared = contents(listener, shapes::LISTENER_FILTERS).any(|filter| may_mention(filter, TLS_INSPECTOR));
+    let seed = match shapes::socket(listener) {
+        Some(socket) if is_shared => socket,
+        _ => xxh3_64(name.as_bytes()),
+    };
+    shaped_fields(listener, &[]).map(|field| (seed, field.whole)).collect()
+}
+
 /// The secrets that the encoded `cluster` refers to in fields that are rewritten.
 pub(super) fn secrets_of(name: &Arc<str>, cluster: &[u8]) -> Vec<String> {
     let kind = ResourceType::Cluster;
-    let mut walk = Walk::new(Site { kind, name });
+    let mut walk = Walk::new(Site { kind, name, seed: 0 });
     walk.message(cluster, shapes::CLUSTER);
     walk.secrets
 }
@@ -125,7 +153,7 @@ fn own_uses(site: Site<'_>, shape: Shape, is_route: bool, message: &[u8]) -> Vec
     walk.finish()
 }
 
-/// The search of one listener, cluster, virtual host or route.
+/// The search of one field of a listener, or of one cluster, virtual host or route.
 struct Walk<'n> {
     site: Site<'n>,
     uses: Vec<ResourceUse>,
@@ -189,7 +217,7 @@ impl<'n> Walk<'n> {
         match part {
             Some(FieldContent::Message(shape)) => self.message(content, shape),
             Some(FieldContent::Proxy(shape)) => {
-                self.proxy = xxh3_64_with_seed(content, xxh3_64(self.site.name.as_bytes()));
+                self.proxy = xxh3_64_with_seed(content, self.site.seed);
                 self.message(content, shape);
             }
             Some(FieldContent::ConnectionManager) => self.message(content, shapes::CONNECTION_MANAGER),

@@ -44,6 +44,10 @@ const VALIDATING_FILES: &[(&str, &str)] = &[
         "a validated resource only loses its metadata, which no rule requires",
     ),
     (
+        "shared/xds/src/wire/kept_names.rs",
+        "a validated listener only gets the names that a proxy has for it",
+    ),
+    (
         "shared/xds/src/filter_slots/listeners.rs",
         "a validated listener gets slots and standing settings, and loses filters",
     ),

@@ -10,6 +10,8 @@ mod metadata;
 mod policies;
 mod routing;
 #[cfg(test)]
+mod tenants;
+#[cfg(test)]
 mod traffic;
 #[cfg(test)]
 mod wire_names;

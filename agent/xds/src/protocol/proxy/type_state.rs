@@ -94,6 +94,9 @@ pub(crate) struct InFlightResponse {
     pub(crate) items: Vec<SentChange>,
 }
 
+/// When resources were sent, by their names.
+pub(crate) type SentTimes<'s> = BTreeMap<&'s str, Instant>;
+
 /// What a response changes for one resource.
 #[derive(Clone, Debug)]
 pub(crate) struct SentChange {
@@ -185,6 +188,15 @@ impl TypeState {
     /// The changes of all responses in flight, oldest first.
     pub(crate) fn changes_in_flight(&self) -> impl Iterator<Item = &SentChange> {
         self.in_flight.iter().flat_map(|flight| &flight.items)
+    }
+
+    /// The resources that responses in flight change, each with the time at which the last of these was sent.
+    pub(crate) fn sent_times(&self) -> SentTimes<'_> {
+        let mut times = SentTimes::new();
+        for flight in &self.in_flight {
+            times.extend(flight.items.iter().map(|item| (&*item.name, flight.sent_at)));
+        }
+        times
     }
 
     /// Whether a response in flight changes the resource `name`.

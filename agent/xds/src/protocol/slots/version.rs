@@ -4,7 +4,8 @@
 //! | Resource | Version |
 //! |---|---|
 //! | A route configuration | `HASH/3/10`, with the slots that it names |
-//! | A listener with renewed slots | `HASH/=PUBLISHED ROUTES…`, with its hash in the snapshot and its renewed route configurations |
+//! | A listener | `HASH/@SOCKET CHAIN`, with a hash of its address and the name of its default chain |
+//! | A listener with renewed slots | The same and `/=PUBLISHED ROUTES…`, with its hash in the snapshot and its renewed route configurations |
 //! | A slot that can take another filter | `free`, or `+HASH`, which earlier builds read as `HASH` |
 //! | A pinned slot | `HASH CLUSTERS…`, with its key servers. Any other version also counts as pinned |
 

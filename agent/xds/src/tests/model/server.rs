@@ -37,6 +37,9 @@ pub(super) fn on_request(stream: &mut XdsStream, request: &DeltaDiscoveryRequest
 }
 
 pub(super) fn next_response(stream: &mut XdsStream, now: Instant) -> Option<DeltaDiscoveryResponse> {
+    if let Some(response) = stream.next_slot_response() {
+        return Some(response);
+    }
     if let Some(push) = stream.delay_start(now).or_else(|| stream.poll(now)) {
         return Some(as_received(push));
     }

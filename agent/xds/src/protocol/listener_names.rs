@@ -1,0 +1,94 @@
+//! Serves one proxy its listeners under [the names that it has](gateway_xds::kept_names).
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use gateway_xds::kept_names::{KeptNames, ProxyListeners, has_version_suffix, version_suffix};
+use gateway_xds::table::{Resource, ResourceType};
+
+use crate::cache::Snapshot;
+use crate::protocol::proxy::ProxyState;
+
+#[derive(Debug, Default)]
+pub(super) struct ListenerNames {
+    /// The versions of the listeners that the proxy has connected with.
+    reported: HashMap<String, String>,
+    /// Those of them that don't show their sockets, until they are sent again.
+    unmarked: Vec<String>,
+    kept: KeptNames,
+    /// What the proxy would get without its names.
+    source: Option<Arc<Snapshot>>,
+}
+
+impl ListenerNames {
+    pub(super) const fn kept(&self) -> &KeptNames {
+        &self.kept
+    }
+
+    pub(super) fn note_reported(&mut self, versions: &HashMap<String, String>) {
+        self.reported.clone_from(versions);
+        for (name, version) in versions {
+            if !has_version_suffix(version) {
+                self.unmarked.push(name.clone());
+            }
+        }
+    }
+
+    /// `snapshot` with the names that the proxy has.
+    pub(super) fn with_kept_names(&mut self, proxy: &ProxyState, snapshot: Arc<Snapshot>) -> Arc<Snapshot> {
+        self.kept = self.names_for(proxy, &snapshot);
+        self.source = Some(Arc::clone(&snapshot));
+        if self.kept.is_empty() {
+            snapshot
+        } else {
+            snapshot.with_kept_names(&self.kept)
+        }
+    }
+
+    /// Whether the proxy has other names than it is served.
+    pub(super) fn is_outdated(&self, proxy: &ProxyState) -> bool {
+        let source = self.source.as_ref();
+        source.is_some_and(|snapshot| self.names_for(proxy, snapshot) != self.kept)
+    }
+
+    /// The listeners to send only for their versions, which then show the next stream their sockets. Envoy ignores a
+    /// listener that it already has.
+    pub(super) fn take_unmarked(&mut self, proxy: &ProxyState) -> Vec<Arc<str>> {
+        let mut names = Vec::new();
+        let Some(wanted) = proxy.wanted(ResourceType::Listener) else {
+            return names;
+        };
+        for name in self.unmarked.drain(..) {
+            if let Some(listener) = wanted.get(&name)
+                && version_suffix(listener).is_some()
+            {
+                names.push(Arc::clone(&listener.name));
+            }
+        }
+        names
+    }
+
+    fn names_for(&self, proxy: &ProxyState, snapshot: &Snapshot) -> KeptNames {
+        let mut listeners = ProxyListeners::default();
+        if let Some(state) = proxy.types.get(&ResourceType::Listener) {
+            for listener in state.known.all().iter() {
+                if !state.known.is_reported(&listener.name) {
+                    listeners.add_sent(listener);
+                } else if let Some(version) = self.reported.get(&*listener.name) {
+                    listeners.add_reported(&listener.name, version);
+                }
+            }
+        }
+        KeptNames::new(&snapshot.table, &listeners)
+    }
+}
+
+/// Begins the `suffixes` of the versions of these `listeners` with their sockets.
+pub(super) fn add_sockets(listeners: &[Arc<Resource>], suffixes: &mut BTreeMap<Arc<str>, String>) {
+    for listener in listeners {
+        if let Some(socket) = version_suffix(listener) {
+            let suffix = suffixes.entry(Arc::clone(&listener.name)).or_default();
+            suffix.insert_str(0, &socket);
+        }
+    }
+}

@@ -1,0 +1,167 @@
+//! Tenants that share ports: whichever comes or goes, the connections of the others stay open.
+
+use gateway_plugin_input::exit::Exit;
+use gateway_tests::backend::EchoBackend;
+use gateway_tests::certificates::{TestCa, secret};
+use gateway_tests::client::{Connection, get, loopback};
+use gateway_tests::host::StandaloneAgent;
+use gateway_tests::manifests::{http_route, service};
+use gateway_tests::plugin::plugin;
+use gateway_tests::{envoy, host_admin, ports, wait};
+
+use crate::gateway_with_envoy_proxy;
+use crate::restart::wait_until_explained_as_serving;
+
+const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
+const TO_CART: &str = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
+
+/// The ListenerSet `name` from this `year`, with an HTTPS and a plain HTTP listener for `name.example.com`.
+fn listener_set(name: &str, year: u16, authority: &TestCa) -> String {
+    let hostname = format!("{name}.example.com");
+    format!(
+        "
+apiVersion: gateway.networking.k8s.io/v1
+kind: ListenerSet
+metadata: {{name: {name}, namespace: shop, creationTimestamp: '{year}-01-01T00:00:00Z'}}
+spec:
+  parentRef: {{name: edge, namespace: infra}}
+  listeners:
+  - {{name: https, protocol: HTTPS, port: {}, hostname: {hostname}, tls: {{certificateRefs: [{{name: {name}}}]}}}}
+  - {{name: http, protocol: HTTP, port: {}, hostname: {hostname}}}
+---
+{}",
+        ports::HTTPS,
+        ports::HTTP,
+        secret("shop", name, &authority.certificate(&hostname))
+    )
+}
+
+fn add_tenant(host: &StandaloneAgent, name: &str, year: u16, authority: &TestCa) {
+    let parent = format!("kind: ListenerSet, name: {name}");
+    let route = http_route(name, TO_CART).replace("name: edge, namespace: infra", &parent);
+    host.write(&format!("{name}.yaml"), &[&listener_set(name, year, authority), &route]);
+}
+
+fn remove_tenant(host: &StandaloneAgent, name: &str) {
+    std::fs::remove_file(host.objects().join(format!("{name}.yaml"))).expect("the file is there");
+}
+
+/// A connection that has had a response.
+struct Held {
+    hostname: String,
+    port: u16,
+    connection: Connection,
+}
+
+impl Held {
+    async fn open(name: &str, port: u16, authority: &TestCa) -> Self {
+        let hostname = format!("{name}.example.com");
+        wait::until(&hostname, async || {
+            let connection = if port == ports::HTTPS {
+                let config = authority.client_config();
+                Connection::open_tls([0, 0, 0, 0].into(), loopback(port), &hostname, config).await?
+            } else {
+                Connection::open(loopback(port)).await?
+            };
+            let mut held = Self {
+                hostname: hostname.clone(),
+                port,
+                connection,
+            };
+            held.request().await?;
+            anyhow::Ok(held)
+        })
+        .await
+    }
+
+    async fn request(&mut self) -> anyhow::Result<()> {
+        let response = self.connection.send(&get(&format!("{}/", self.hostname))).await?;
+        anyhow::ensure!(response.status == 200, "{response:?}");
+        Ok(())
+    }
+}
+
+/// Waits until Envoy has closed the connection of a `removed` tenant and drains nothing, and then uses the `others`.
+async fn assert_only_one_closes(host: &StandaloneAgent, removed: &Held, others: &mut [Held]) {
+    wait::until(&format!("the end of {}", removed.hostname), async || {
+        anyhow::ensure!(removed.connection.is_closed(), "it is still open");
+        for gauge in ["total_listeners_draining", "total_filter_chains_draining"] {
+            let count = host_admin::stat(&host.state(), &format!("listener_manager.{gauge}")).await?;
+            anyhow::ensure!(count == 0, "{gauge} is {count}");
+        }
+        Ok(())
+    })
+    .await;
+    for held in others {
+        let result = held.request().await;
+        assert!(
+            result.is_ok(),
+            "{}:{} after the removal of {}: {result:?}",
+            held.hostname,
+            held.port,
+            removed.hostname
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn connections_of_other_tenants_survive_the_101st_filter_chain_and_the_removal_of_the_oldest() {
+    let authority = TestCa::new();
+    let cart = EchoBackend::start("cart").await;
+    let own_port = ports::listener(0);
+    let gateway = gateway_with_envoy_proxy("shutdown: {drainTimeout: 1s}")
+        .replace("PORT", &own_port.to_string())
+        .replace(
+            "  listeners:",
+            "  allowedListeners: {namespaces: {from: All}}\n  listeners:",
+        );
+    // With three tenants and two plain HTTP ports, that makes 100 filter chains.
+    let idle: Vec<String> = (0..95)
+        .map(|index| listener_set(&format!("idle-{index}"), 2020, &authority))
+        .collect();
+    let cart = service("shop", "cart", &[("127.0.0.1", cart.port)]);
+    let mut host = StandaloneAgent::start(AGENT, &envoy::binary(), &[&gateway, &cart, &http_route("own", TO_CART)]);
+    for (name, year) in [("oldest", 2001), ("middle", 2002), ("youngest", 2003)] {
+        add_tenant(&host, name, year, &authority);
+    }
+    let oldest = Held::open("oldest", ports::HTTPS, &authority).await;
+    let middle = Held::open("middle", ports::HTTPS, &authority).await;
+    let mut others = [
+        Held::open("youngest", ports::HTTPS, &authority).await,
+        Held::open("youngest", ports::HTTP, &authority).await,
+        Held::open("own", own_port, &authority).await,
+    ];
+    host.write("idle.yaml", &idle.iter().map(String::as_str).collect::<Vec<_>>());
+    wait::until("the last idle tenant", async || {
+        get("idle-94.example.com/")
+            .over_tls(ports::HTTPS, authority.client_config())
+            .await
+    })
+    .await;
+
+    // It also sorts first.
+    add_tenant(&host, "another", 2000, &authority);
+    let another = Held::open("another", ports::HTTPS, &authority).await;
+    remove_tenant(&host, "another");
+    assert_only_one_closes(&host, &another, &mut others).await;
+
+    remove_tenant(&host, "oldest");
+    assert_only_one_closes(&host, &oldest, &mut others).await;
+
+    host.kill_agent();
+    remove_tenant(&host, "middle");
+    host.start_agent();
+    assert_only_one_closes(&host, &middle, &mut others).await;
+
+    wait_until_explained_as_serving(&host, "shop", "youngest").await;
+    let api = host.api();
+    for kind in ["listener", "route"] {
+        let arguments = ["config", kind, "-A", "-o", "json", "--agent", &api];
+        let (exit, out, err) = tokio::task::block_in_place(|| plugin(&arguments, ""));
+        assert_eq!(exit, Exit::Success, "{out}{err}");
+        assert!(out.contains("infra/edge/shop/youngest/http\""), "{out}");
+        for unwanted in ["shop/oldest", "\"missing\"", "\"differs\"", "\"left\""] {
+            assert!(!out.contains(unwanted), "{unwanted} in {out}");
+        }
+    }
+}
