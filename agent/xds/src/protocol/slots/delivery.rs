@@ -1,5 +1,6 @@
 //! Decides what goes into each slot next, and when the routes that name it can follow.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,12 +8,12 @@ use std::time::Instant;
 
 use envoy_types::pb::envoy::service::discovery::v3::DeltaDiscoveryRequest;
 use gateway_xds::filter_slots::{SlotContent, SlotFilter, SlotPlan, StateLoss};
-use gateway_xds::table::{Resource, ResourceType};
+use gateway_xds::table::{Resource, ResourceType, XdsResourceChange};
 
 use super::pin::{KeyFreshness, SlotPin};
 use super::state::{ProxySlots, RouteSlots};
 use super::version;
-use crate::cache::Snapshot;
+use crate::protocol::gate::PushGate;
 use crate::protocol::hold::{Hold, HoldReason};
 use crate::protocol::proxy::ProxyState;
 use crate::protocol::proxy::known::KnownResource;
@@ -61,23 +62,64 @@ impl ProxySlots {
         };
         self.routes.retain(|name, _| state.subscription.wants(name));
 
-        for routes in snapshot.table.of(ResourceType::Route).iter() {
-            if state.subscription.wants(&routes.name)
-                && let Some(plan) = snapshot.table.slot_plan(&routes.name)
+        let table = snapshot.table.of(ResourceType::Route);
+        let followed = std::mem::replace(&mut self.followed, table.clone());
+        let mut names = std::mem::take(&mut self.unsettled);
+        for change in followed.changes(table) {
+            if let XdsResourceChange::Updated(routes) = change {
+                names.insert(Arc::clone(&routes.name));
+            }
+        }
+        names.extend(state.dirty.iter().chain(state.rejected.keys()).cloned());
+        names.extend(state.changes_in_flight().map(|change| Arc::clone(&change.name)));
+
+        let in_flight = state.sent_times();
+        let computed_gate = OnceCell::new();
+        let gate = || computed_gate.get_or_init(|| proxy.gate(ResourceType::Route, snapshot, now));
+        for name in names {
+            if let Some(plan) = snapshot.table.slot_plan(&name)
+                && let Some(routes) = table.get(&name)
+                && state.subscription.wants(&name)
             {
-                let mut used = self.routes.remove(&routes.name).unwrap_or_default();
-                forget_replaced_versions(state, &routes.name, &mut used);
-                if self.choose_slots(proxy, routes, plan, &mut used, now) {
-                    rebound.push(Arc::clone(&routes.name));
+                let mut used = self.routes.remove(&name).unwrap_or_default();
+                let is_in_flight = in_flight.contains_key(&*name);
+                if !is_in_flight {
+                    forget_replaced_versions(state, &name, &mut used);
                 }
-                if let Some(hold) = self.send_filters(proxy, snapshot, plan, &used, now) {
-                    self.holds.insert(Arc::clone(&routes.name), hold);
+                if self.choose_slots(proxy, routes, plan, &mut used, now) {
+                    rebound.push(Arc::clone(&name));
+                }
+                if let Some(hold) = self.send_filters(gate, plan, &used) {
+                    self.holds.insert(Arc::clone(&name), hold);
                 }
                 self.free_slots(plan, &used, proxy.drain_time, now);
-                self.routes.insert(Arc::clone(&routes.name), used);
+
+                let is_accepted = !is_in_flight && state.known.version(&name) == Some(routes.version);
+                if !is_accepted || self.holds.contains_key(&name) || !self.are_settled(plan, &used) {
+                    self.unsettled.insert(Arc::clone(&name));
+                }
+                self.routes.insert(name, used);
             }
         }
         rebound
+    }
+
+    /// Whether each slot of `plan` is free or has a filter that its routes need, with no reply or timer to come.
+    fn are_settled(&self, plan: &SlotPlan, used: &RouteSlots) -> bool {
+        let Some((_, assignment)) = &used.wanted else {
+            return false;
+        };
+        plan.slots().iter().enumerate().all(|(index, name)| {
+            let Some(slot) = self.slots.get(name) else {
+                return false;
+            };
+            let has_its_content = if assignment.contains(&index) {
+                used.names(index)
+            } else {
+                slot.filter.is_none() && !slot.is_pinned() && !used.names(index)
+            };
+            has_its_content && slot.in_flight.is_none() && !slot.needs_response && slot.unused_since.is_none()
+        })
     }
 
     /// Makes the route configurations of a response name their slots. Returns what follows their versions.
@@ -201,13 +243,11 @@ impl ProxySlots {
     }
 
     /// Sends the filters that their slots lack. Returns the hold on the routes, until all are acknowledged.
-    fn send_filters(
+    fn send_filters<'g>(
         &mut self,
-        proxy: &ProxyState,
-        snapshot: &Snapshot,
+        gate: impl Fn() -> &'g PushGate,
         plan: &SlotPlan,
         used: &RouteSlots,
-        now: Instant,
     ) -> Option<Hold> {
         let wait_for =
             |filter: &SlotFilter| Hold::on_update(HoldReason::FilterNotAcknowledged(Arc::clone(&filter.name)), None);
@@ -215,7 +255,6 @@ impl ProxySlots {
             return (!plan.filters().is_empty()).then(|| Hold::on_update(HoldReason::NoFreeSlots, None));
         };
 
-        let mut gate = None;
         let mut hold = None;
         for (filter, index) in plan.filters().iter().zip(assignment) {
             let resource = || {
@@ -247,8 +286,7 @@ impl ProxySlots {
                     continue;
                 }
             } else {
-                let gate = gate.get_or_insert_with(|| proxy.gate(ResourceType::Route, snapshot, now));
-                match gate.holds_filter(&filter.config) {
+                match gate().holds_filter(&filter.config) {
                     Some(for_cluster) => hold = Some(for_cluster.clone()),
                     // Each has a response of its own, so that a rejection is about one filter.
                     None => self.send(&[name], Some(&resource()), &SlotPin::of(filter)),
@@ -287,13 +325,11 @@ impl ProxySlots {
     }
 }
 
-/// Keeps only the version of the route configuration `name` that the proxy serves, once that is certain.
+/// Keeps only the version of the route configuration `name` that the proxy serves. None may be in flight.
 fn forget_replaced_versions(routes: &TypeState, name: &str, used: &mut RouteSlots) {
-    if !routes.is_in_flight(name) {
-        let accepted = routes.known.version(name);
-        let serving = std::mem::take(&mut used.sent)
-            .into_iter()
-            .rfind(|(version, _)| Some(*version) == accepted);
-        used.sent.extend(serving);
-    }
+    let accepted = routes.known.version(name);
+    let serving = std::mem::take(&mut used.sent)
+        .into_iter()
+        .rfind(|(version, _)| Some(*version) == accepted);
+    used.sent.extend(serving);
 }

@@ -19,7 +19,9 @@ impl ProxySlots {
     pub(in crate::protocol) fn with_renewals(&mut self, snapshot: Arc<Snapshot>) -> Arc<Snapshot> {
         self.renewals = latest_renewals(&snapshot.table, &self.route_names);
         // An undone change returns to the names of a listener that still drains.
-        self.route_names.retain(|name| self.routes.contains_key(name));
+        let published = snapshot.table.of(ResourceType::Route);
+        self.route_names
+            .retain(|name| self.routes.contains_key(name) && published.get(name).is_none());
         self.route_names.extend(self.renewals.values().cloned());
         self.unrenewed = Some(Arc::clone(&snapshot));
         if self.renewals.is_empty() {

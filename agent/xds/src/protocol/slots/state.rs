@@ -7,7 +7,7 @@ use std::time::Instant;
 use envoy_types::pb::envoy::service::discovery::v3 as discovery;
 use gateway_xds::filter_slots::{Renewals, SLOT_TYPE_URL, refusing_filter, slot_resource};
 use gateway_xds::message::encode::put_field;
-use gateway_xds::table::Resource;
+use gateway_xds::table::{Resource, ResourcesOfType};
 
 use super::pin::{KeyFreshness, SlotPin};
 use super::version;
@@ -22,8 +22,14 @@ pub(in crate::protocol) struct ProxySlots {
     pub(super) slots: BTreeMap<Arc<str>, Slot>,
     /// By route configuration.
     pub(super) routes: BTreeMap<Arc<str>, RouteSlots>,
+    /// The snapshot's route configurations when the slots were last filled.
+    pub(super) followed: ResourcesOfType,
+    /// Those of them whose slots may still change. The others only need a look when they or their subscriptions change.
+    pub(super) unsettled: BTreeSet<Arc<str>>,
     responses: VecDeque<discovery::DeltaDiscoveryResponse>,
     last_nonce: u64,
+    /// The slots in each response that has no reply yet, by its nonce.
+    unanswered: BTreeMap<u64, Vec<Arc<str>>>,
     /// The route configurations that can't be sent yet.
     pub(super) holds: BTreeMap<Arc<str>, Hold>,
     /// When a slot can next be reused or freed.
@@ -123,7 +129,9 @@ impl ProxySlots {
     }
 
     pub(in crate::protocol) fn awaits_reply(&self) -> bool {
-        self.slots.values().any(|slot| slot.in_flight.is_some())
+        let names = self.unanswered.values().flatten();
+        let mut slots = names.filter_map(|name| self.slots.get(name));
+        slots.any(|slot| slot.in_flight.is_some())
     }
 
     /// Reads which slots are in use from the `versions` of the route configurations that the proxy reconnects with.
@@ -138,6 +146,14 @@ impl ProxySlots {
     }
 
     pub(super) fn change_subscription(&mut self, request: &discovery::DeltaDiscoveryRequest) {
+        let mut names = request
+            .resource_names_subscribe
+            .iter()
+            .chain(&request.resource_names_unsubscribe);
+        if names.any(|name| self.slots.contains_key(name.as_str())) {
+            // The slot may be one of settled routes.
+            self.followed = ResourcesOfType::default();
+        }
         for name in &request.resource_names_subscribe {
             let reported = request.initial_resource_versions.get(name);
             let name: Arc<str> = name.as_str().into();
@@ -158,7 +174,10 @@ impl ProxySlots {
     /// Handles the reply to the response `nonce`. Returns its filter if that `is_rejected`.
     pub(super) fn on_reply(&mut self, nonce: u64, is_rejected: bool) -> Option<KnownResource> {
         let mut rejected = None;
-        for slot in self.slots.values_mut().filter(|slot| slot.in_flight == Some(nonce)) {
+        for name in self.unanswered.remove(&nonce)? {
+            let Some(slot) = self.slots.get_mut(&name).filter(|slot| slot.in_flight == Some(nonce)) else {
+                continue;
+            };
             slot.in_flight = None;
             if is_rejected && slot.filter.is_some() {
                 // Envoy keeps what the slot had before.
@@ -190,6 +209,8 @@ impl ProxySlots {
                 pin_before: slot.pin.clone(),
                 ..Slot::default()
             };
+            let sent = self.unanswered.entry(self.last_nonce).or_default();
+            sent.push(Arc::clone(name));
             resources.push(discovery::Resource {
                 name: name.to_string(),
                 version: version.clone(),
