@@ -64,33 +64,34 @@ impl Retention {
         for (name, phase) in &clusters.retained {
             match phase {
                 RetentionPhase::InUse => in_use.push(name),
-                // After an undone change, old routes get new requests again, until they are replaced.
-                RetentionPhase::Draining(_) if self.users.is_used_by(proxy, &returned, name) => {
-                    changes.push((Arc::clone(name), RetentionPhase::InUse));
-                    in_use.push(name);
-                }
                 RetentionPhase::Draining(since) => draining.push((*since, name)),
                 RetentionPhase::Expired => {}
             }
         }
 
+        // After an undone change, old routes get new requests again, until they are replaced.
+        if !returned.is_empty() {
+            let names = draining.iter().map(|(_, name)| *name);
+            let unused = self.users.unused_by(proxy, &returned, names);
+            for (_, name) in draining.extract_if(.., |(_, name)| !unused.contains(*name)) {
+                changes.push((Arc::clone(name), RetentionPhase::InUse));
+                in_use.push(name);
+            }
+        }
+
         if !in_use.is_empty() && self.can_start_draining(proxy, now) {
             let users = unreplaced_users(proxy);
-            for name in in_use {
-                if !self.users.is_used_by(proxy, &users, name) {
-                    changes.push((Arc::clone(name), RetentionPhase::Draining(now)));
-                    draining.push((now, name));
-                }
+            for name in self.users.unused_by(proxy, &users, in_use) {
+                changes.push((Arc::clone(name), RetentionPhase::Draining(now)));
+                draining.push((now, name));
             }
         }
 
         let due = self.due_clusters(proxy, draining, now);
         if !due.is_empty() {
             let users = self.users.draining(slots);
-            for name in due {
-                if !self.users.is_used_by(proxy, &users, name) {
-                    changes.push((Arc::clone(name), RetentionPhase::Expired));
-                }
+            for name in self.users.unused_by(proxy, &users, due) {
+                changes.push((Arc::clone(name), RetentionPhase::Expired));
             }
         }
         changes

@@ -1,12 +1,14 @@
 //! The old listeners and route configurations that a proxy still has, and the clusters that they keep in use.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_xds::message::decode::may_mention;
+use gateway_xds::message::decode::{may_mention, without_fields};
+use gateway_xds::message::encode::put_field;
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
 
 use crate::cache::Names;
+use crate::protocol::filter_chain::{DEFAULT_FILTER_CHAIN, FILTER_CHAINS, encoded_chains};
 use crate::protocol::proxy::ProxyState;
 use crate::protocol::proxy::known::KnownResource;
 use crate::protocol::proxy::type_state::{SentChange, TypeState};
@@ -15,7 +17,8 @@ use crate::protocol::slots::state::ProxySlots;
 
 #[derive(Debug, Default)]
 pub(super) struct OldUsers {
-    /// Earlier versions of listeners, which serve or drain while the proxy subscribes to their routes.
+    /// Earlier versions of listeners, which serve or drain while the proxy subscribes to their routes. The oldest is first.
+    /// Each lacks the filter chains that the next version has too.
     listeners: Vec<Arc<Resource>>,
     /// The retained route configurations.
     routes: BTreeMap<Arc<str>, KnownResource>,
@@ -32,10 +35,11 @@ impl OldUsers {
 
     pub(super) fn note_replaced_listeners(&mut self, changes: &[SentChange]) {
         for change in changes {
-            if let Some(KnownResource::Sent(listener)) = &change.before
-                && !self.listeners.contains(listener)
-            {
-                self.listeners.push(Arc::clone(listener));
+            if let Some(KnownResource::Sent(listener)) = &change.before {
+                let replaced = replaced_part(listener, change.after.as_deref());
+                if !self.listeners.contains(&replaced) {
+                    self.listeners.push(replaced);
+                }
             }
         }
     }
@@ -61,9 +65,13 @@ impl OldUsers {
 
         // A replaced listener may still serve while the next change of it waits: its replacement may be warming.
         let listeners = proxy.types.get(&ResourceType::Listener);
+        let mut with_routes = BTreeSet::new();
         self.listeners.retain(|old| {
-            listeners.is_some_and(|listeners| listeners.dirty.contains(&old.name))
-                || self.routes.keys().any(|name| may_mention(&old.body, name))
+            if self.routes.keys().any(|name| may_mention(&old.body, name)) {
+                with_routes.insert(Arc::clone(&old.name));
+            }
+            // The later versions have the rest of an earlier one's chains.
+            with_routes.contains(&old.name) || listeners.is_some_and(|listeners| listeners.dirty.contains(&old.name))
         });
 
         if self.reported_clusters.is_some()
@@ -77,8 +85,8 @@ impl OldUsers {
 
         if !self.mentions.is_empty() {
             let users = [unreplaced_users(proxy), self.draining(slots)].concat();
-            self.mentions
-                .retain(|version, _| users.iter().any(|user| user.version() == *version));
+            let versions: BTreeSet<u64> = users.iter().map(KnownResource::version).collect();
+            self.mentions.retain(|version, _| versions.contains(version));
         }
         returned
     }
@@ -90,22 +98,54 @@ impl OldUsers {
         users
     }
 
-    /// Whether one of the `users` may refer to `cluster`.
-    pub(super) fn is_used_by(&mut self, proxy: &ProxyState, users: &[KnownResource], cluster: &Arc<str>) -> bool {
+    /// Those of the `clusters` that none of the `users` may refer to.
+    pub(super) fn unused_by<'c>(
+        &mut self,
+        proxy: &ProxyState,
+        users: &[KnownResource],
+        clusters: impl IntoIterator<Item = &'c Arc<str>>,
+    ) -> BTreeSet<&'c Arc<str>> {
+        let mut unused: BTreeSet<&Arc<str>> = clusters.into_iter().collect();
+        if users.iter().any(KnownResource::is_reported) {
+            // It may refer to any cluster of its stream.
+            let reported = self.reported_clusters.as_ref();
+            unused.retain(|cluster| reported.is_some_and(|reported| reported.get(cluster).is_none()));
+        }
+
         let known_name = |name: &str| proxy.types.get(&ResourceType::Cluster)?.known.shared_name(name);
-        users.iter().any(|user| match user {
-            KnownResource::Sent(user) => {
+        for user in users {
+            if let KnownResource::Sent(user) = user
+                && !unused.is_empty()
+            {
                 let cached = self.mentions.entry(user.version);
                 let used = cached.or_insert_with(|| mentioned(&user.body, known_name).into());
-                used.binary_search(cluster).is_ok()
+                // Either may have thousands of names.
+                if used.len() < unused.len() {
+                    for cluster in used.iter() {
+                        unused.remove(cluster);
+                    }
+                } else {
+                    unused.retain(|cluster| used.binary_search(cluster).is_err());
+                }
             }
-            // It may refer to any cluster of its stream.
-            KnownResource::Reported(_) => {
-                let reported = self.reported_clusters.as_ref();
-                reported.is_none_or(|reported| reported.get(cluster).is_some())
-            }
-        })
+        }
+        unused
     }
+}
+
+/// `listener` without the filter chains that its `replacement` has too. With many tenants, that is almost all of it.
+fn replaced_part(listener: &Arc<Resource>, replacement: Option<&Resource>) -> Arc<Resource> {
+    let staying: BTreeSet<&[u8]> = replacement.iter().flat_map(|new| encoded_chains(&new.body)).collect();
+    if staying.is_empty() {
+        return Arc::clone(listener);
+    }
+    let mut body = without_fields(&listener.body, &[FILTER_CHAINS, DEFAULT_FILTER_CHAIN]);
+    for chain in encoded_chains(&listener.body) {
+        if !staying.contains(chain) {
+            put_field(&mut body, FILTER_CHAINS, chain);
+        }
+    }
+    Arc::new(Resource::new(Arc::clone(&listener.name), body))
 }
 
 fn user_types(proxy: &ProxyState) -> impl Iterator<Item = &TypeState> {
