@@ -162,7 +162,6 @@ impl Snapshot {
             let mut wire = wire.lock().unwrap_or_else(PoisonError::into_inner);
             wire.set_service_backends(&self.metadata.service_backends);
             wire.set_credential_recipients(self.table.credential_recipients());
-            wire.set_credential_recipients(self.table.credential_recipients());
             wire.set_slot_inputs(self.table.slot_inputs().cloned());
             // A fleet that changes its bootstrap has all metadata.
             self.variant(wire.update_with(&self.metadata.translated, scope, "").resources)

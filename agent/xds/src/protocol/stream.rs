@@ -325,14 +325,13 @@ impl XdsStream {
         if wildcard_ended {
             state.forget_unsubscribed();
         }
-        for name in removed {
-            if state.subscription.is_wildcard() {
-                // The client can't know whether the wildcard still covers this name: resend the resource, or its
-                // removal.
+        if state.subscription.is_wildcard() {
+            // The client can't know whether the wildcard still covers these names: resend the resources, or their removal.
+            for name in removed {
                 state.resend(name);
-            } else {
-                state.forget(&name);
             }
+        } else if !removed.is_empty() {
+            state.forget(&removed.into_iter().collect());
         }
 
         if wildcard_began && let Some(table) = table {

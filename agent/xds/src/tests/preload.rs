@@ -94,6 +94,24 @@ fn changed_listener_is_sent_only_after_its_new_routes_are_accepted() {
 }
 
 #[test]
+fn restored_listener_is_preloaded_while_only_a_draining_one_has_its_routes() {
+    let mut proxy = serving();
+    assert_eq!(proxy.publish(&[]), ["listener -l"]);
+    proxy.ack_all();
+
+    assert_eq!(proxy.publish_table(listener_with("old", "1")), [PRELOAD]);
+    assert_eq!(proxy.ack(Listener), ["listener +l", PRELOAD_REMOVAL]);
+}
+
+#[test]
+fn listener_waits_for_the_reply_to_its_previous_version() {
+    let mut proxy = serving();
+    assert_eq!(proxy.publish(&["listener l 1"]), ["listener +l"]);
+    assert_eq!(proxy.publish(&["listener l 2"]), NONE);
+    assert_eq!(proxy.nack(Listener, "bad"), ["listener +l"]);
+}
+
+#[test]
 fn listener_is_sent_directly_if_the_preload_listener_is_rejected() {
     let mut proxy = serving();
     proxy.publish_table(listener_with("new", "1"));

@@ -1,6 +1,6 @@
 //! Decides when a proxy gets the preload listener, and which listeners wait for it.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -22,7 +22,7 @@ pub(crate) struct Preload {
     in_flight: Option<String>,
     deadline: Option<Instant>,
     /// A cache of what the snapshot's listeners need, by their names and the versions that the proxy has.
-    requests: BTreeMap<(Arc<str>, Option<u64>), Requests>,
+    requests: BTreeMap<(Arc<str>, Option<u64>), ListenerRequests>,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -37,7 +37,14 @@ enum PreloadPhase {
     Loading(BTreeMap<Arc<str>, u64>),
 }
 
-type Requests = Vec<(ResourceType, Arc<str>)>;
+/// The routes and secrets of the changed filter chains of a listener.
+#[derive(Debug)]
+enum ListenerRequests {
+    /// The version that the proxy has requests all of them too.
+    Inherited(BTreeSet<(ResourceType, Arc<str>)>),
+    /// It doesn't. A subscription proves nothing then: it may be that of a draining listener, and end at any moment.
+    New,
+}
 
 /// What the stream is to do with the preload listener.
 pub(crate) enum PreloadChange {
@@ -118,7 +125,7 @@ impl Preload {
         Some(PreloadChange::Set(preload_listener(chains)))
     }
 
-    /// The holds on the changed listeners that need a route configuration or secret which the proxy hasn't requested.
+    /// The holds on the changed listeners that need a route configuration or secret which the proxy may not keep for them.
     pub(crate) fn holds(&mut self, proxy: &ProxyState, snapshot: &Snapshot) -> BTreeMap<Arc<str>, Hold> {
         let mut holds = BTreeMap::new();
         let Some(listeners) = proxy.types.get(&ResourceType::Listener) else {
@@ -135,15 +142,19 @@ impl Preload {
                 .is_some_and(|state| state.subscription.wants(name))
         };
         for name in &listeners.dirty {
-            if let Some(listener) = snapshot.table.of(ResourceType::Listener).get(name)
+            if listeners.is_in_flight(name) {
+                // What the next version inherits depends on whether the proxy accepts this one.
+                let because = HoldReason::NewResourcesNotAcknowledged(ResourceType::Listener);
+                holds.insert(Arc::clone(name), Hold::on_update(because, None));
+            } else if let Some(listener) = snapshot.table.of(ResourceType::Listener).get(name)
                 && !self.has_loaded(listener)
             {
                 let cached = self.requests.entry((Arc::clone(name), listeners.known.version(name)));
-                let requests = cached.or_insert_with(|| {
-                    let chains = preload_chains(listeners, listener, snapshot);
-                    chains.into_iter().flat_map(|chain| chain.requests).collect()
-                });
-                if !requests.iter().all(is_requested) {
+                let needs_preload = match cached.or_insert_with(|| listener_requests(listeners, listener, snapshot)) {
+                    ListenerRequests::Inherited(requests) => !requests.iter().all(is_requested),
+                    ListenerRequests::New => true,
+                };
+                if needs_preload {
                     holds.insert(Arc::clone(name), Hold::on_update(HoldReason::NotPreloaded, None));
                 }
             }
@@ -189,11 +200,38 @@ fn start_delay_end(proxy: &ProxyState, since: Instant) -> Option<Instant> {
     is_incomplete.then_some(since + proxy.hold_limit)
 }
 
+fn listener_requests(listeners: &TypeState, listener: &Resource, snapshot: &Snapshot) -> ListenerRequests {
+    let mut requests = BTreeSet::new();
+    for chain in preload_chains(listeners, listener, snapshot) {
+        requests.extend(chain.requests);
+    }
+
+    let mut new = requests.clone();
+    if let Some(older) = listeners.known.sent(&listener.name) {
+        for chain in chains_beyond(older, Some(listener), snapshot) {
+            for request in &chain.requests {
+                new.remove(request);
+            }
+        }
+    }
+    if new.is_empty() {
+        ListenerRequests::Inherited(requests)
+    } else {
+        ListenerRequests::New
+    }
+}
+
 /// A chain for each filter chain of `listener` that needs routes or secrets, and that the proxy's `listeners` don't have.
 fn preload_chains(listeners: &TypeState, listener: &Resource, snapshot: &Snapshot) -> Vec<PreloadChain> {
+    let older = listeners.known.sent(&listener.name);
+    chains_beyond(listener, older.map(Arc::as_ref), snapshot)
+}
+
+/// A chain for each filter chain of `listener` that needs routes or secrets, and that its `other` version doesn't have.
+fn chains_beyond(listener: &Resource, other: Option<&Resource>, snapshot: &Snapshot) -> Vec<PreloadChain> {
     let mut unchanged = HashSet::new();
-    if let Some(older) = listeners.known.sent(&listener.name) {
-        unchanged.extend(encoded_chains(&older.body));
+    if let Some(other) = other {
+        unchanged.extend(encoded_chains(&other.body));
     }
 
     // The TCP listener beside a QUIC listener has the same secrets.

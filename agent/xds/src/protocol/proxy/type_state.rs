@@ -263,25 +263,30 @@ impl TypeState {
 
     /// Forgets the resources that only an ended wildcard subscription covered.
     pub(crate) fn forget_unsubscribed(&mut self) {
-        let mut names: Vec<_> = self.known.all().iter().map(|known| Arc::clone(&known.name)).collect();
+        let mut names: BTreeSet<_> = self.known.all().iter().map(|known| Arc::clone(&known.name)).collect();
         names.extend(self.dirty.iter().cloned());
-        for name in names {
-            if !self.subscription.wants(&name) {
-                self.forget(&name);
-            }
-        }
+        names.retain(|name| !self.subscription.wants(name));
+        self.forget(&names);
     }
 
-    /// The client no longer wants `name`, and may throw it away without being told.
-    pub(crate) fn forget(&mut self, name: &Arc<str>) {
-        self.known.remove(name);
-        self.dirty.remove(name);
-        self.requested.remove(name);
-        self.rejected.remove(name);
-        self.held.remove(name);
-        self.retained.remove(name);
-        for group in &mut self.suspects {
-            group.names.remove(name);
+    /// The client no longer wants these `names`, and may throw them away without being told.
+    pub(crate) fn forget(&mut self, names: &BTreeSet<Arc<str>>) {
+        for name in names {
+            self.known.remove(name);
+            self.dirty.remove(name);
+            self.requested.remove(name);
+            self.rejected.remove(name);
+            self.held.remove(name);
+            self.retained.remove(name);
+            for group in &mut self.suspects {
+                group.names.remove(name);
+            }
+        }
+        // If it subscribes again and rejects a response that is in flight, it has no older version.
+        for flight in &mut self.in_flight {
+            for item in flight.items.iter_mut().filter(|item| names.contains(&item.name)) {
+                item.before = None;
+            }
         }
     }
 

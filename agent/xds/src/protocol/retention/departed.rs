@@ -1,7 +1,8 @@
-//! Keeps the endpoints and secrets that left the snapshot before a proxy has requested them.
+//! Keeps the endpoints and secrets that left the snapshot while a proxy may still request them.
 //!
 //! Envoy requests them when it has loaded their user. A proxy that lags does so for a user that was sent several
-//! snapshots ago, and serves that user until its replacement arrives.
+//! snapshots ago, and serves that user until its replacement arrives. It may also drop what it has with one user, and
+//! request it again with the next.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,13 +29,12 @@ impl DepartedResources {
         self.by_type.get(&kind).cloned().unwrap_or_default()
     }
 
-    /// Keeps what the proxy was to have and doesn't have, and what its next `snapshot` lacks.
+    /// Keeps what the proxy was to have, and what its next `snapshot` lacks.
     pub(crate) fn note_removals(&mut self, proxy: &ProxyState, snapshot: &Snapshot) {
         for kind in [ResourceType::Endpoints, ResourceType::Secret] {
             let Some(old) = proxy.wanted(kind) else { return };
             for change in old.changes(snapshot.table.of(kind)) {
                 if let XdsResourceChange::Removed(name) = change
-                    && !proxy.types.get(&kind).is_some_and(|state| state.known.has(name))
                     && let Some(resource) = old.get(name)
                 {
                     let kept = self.by_type.entry(kind).or_default();
