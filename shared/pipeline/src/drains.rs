@@ -35,17 +35,20 @@ pub fn predicted(before: &PipelineOutput, after: &PipelineOutput, ir_key: &str) 
     let (Some(old), Some(new)) = (before.snapshots.get(ir_key), after.snapshots.get(ir_key)) else {
         return PredictedClosings::default();
     };
-    // A patch that isn't applied, or another version of Envoy, can end the slots of an unchanged table.
+    let (old_inputs, new_inputs) = (before.name_inputs(), after.name_inputs());
+    // A patch that isn't applied, or another version of Envoy, can end the slots of an unchanged table. A backend without
+    // endpoints can rename its credential.
     let is_changed = !old.table.has_versions_of(&new.table)
-        || before.slot_inputs(ir_key).is_ok() != after.slot_inputs(ir_key).is_ok();
+        || before.slot_inputs(ir_key).is_ok() != after.slot_inputs(ir_key).is_ok()
+        || old_inputs.credential_recipients.get(ir_key) != new_inputs.credential_recipients.get(ir_key);
     let mut cache = WireCache::default();
     if is_changed
         && new.open.is_empty() == old.open.is_empty()
         && !after.translation.keeps_current_config(ir_key)
         && let Some(ir) = before.translation.xds.get(ir_key)
         && let Some(fleet) = before.translation.fleets.get(ir_key)
-        && let Some(old) = before.wire(ir_key, &before.name_inputs(), &mut cache)
-        && let Some(new) = after.wire(ir_key, &after.name_inputs(), &mut cache)
+        && let Some(old) = before.wire(ir_key, &old_inputs, &mut cache)
+        && let Some(new) = after.wire(ir_key, &new_inputs, &mut cache)
     {
         return PredictedClosings {
             drains: drains(before, ir_key, &old.resources, &new.resources),

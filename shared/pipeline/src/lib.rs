@@ -84,7 +84,7 @@ impl PipelineOutput {
     fn name_inputs(&self) -> NameInputs {
         NameInputs {
             service_backends: self.service_backends(),
-            credential_recipients: Arc::new(credentials::recipients(&self.resources)),
+            credential_recipients: credentials::recipients(&self.resources, &self.translation),
         }
     }
 
@@ -94,7 +94,8 @@ impl PipelineOutput {
         let infra = self.translation.fleets.get(ir_key).map(|fleet| &*fleet.infra);
         let mut readers = configured_readers(&self.config, infra, &snapshot.patched);
         cache.set_service_backends(&inputs.service_backends);
-        cache.set_credential_recipients(&inputs.credential_recipients);
+        let recipients = inputs.credential_recipients.get(ir_key).cloned().unwrap_or_default();
+        cache.set_credential_recipients(&Arc::new(recipients));
         if !self.has_hashed_names() {
             // Tools that read Envoy's admin interface expect the metadata too.
             if !readers.contains(&xds::MetadataReader::RuntimeFlag) {
@@ -141,7 +142,8 @@ impl PipelineOutput {
 /// What the names on the wire depend on, besides a fleet's table.
 struct NameInputs {
     service_backends: BTreeSet<ObjectKey>,
-    credential_recipients: Arc<credentials::Recipients>,
+    /// By IR key.
+    credential_recipients: BTreeMap<Arc<str>, credentials::Recipients>,
 }
 
 fn envoy_version(resources: &Resources, config: &Config, translation: &Translation, ir_key: &str) -> EnvoyVersion {

@@ -58,8 +58,6 @@ pub struct WireCache {
     result: WireXds,
     slot_inputs: Option<Arc<SlotInputs>>,
     slots: SlotCache,
-    /// Whether `names` has other recipients of credentials than `listed` was made with.
-    has_new_recipients: bool,
     /// The last input of [`Self::follow`], and its result, which has no slots.
     table: Arc<XdsResources>,
     listed: Arc<XdsResources>,
@@ -93,7 +91,6 @@ impl WireCache {
     pub fn set_credential_recipients(&mut self, recipients: &Arc<CredentialRecipients>) {
         if self.names.credential_recipients != *recipients {
             self.names.credential_recipients = Arc::clone(recipients);
-            self.has_new_recipients = true;
             self.input = None;
         }
     }
@@ -166,7 +163,7 @@ impl WireCache {
         wire.credential_recipients = Arc::clone(&self.names.credential_recipients);
         let nothing = RenamedResources::default();
         let mut secrets = self.outdated(ResourceType::Secret, &previous, &changed_uses, &nothing);
-        if std::mem::take(&mut self.has_new_recipients) {
+        if self.listed.credential_recipients != self.names.credential_recipients {
             let credentials = table
                 .of(ResourceType::Secret)
                 .starting_with(INJECTED_CREDENTIAL.to_owned());

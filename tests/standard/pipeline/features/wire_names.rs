@@ -121,6 +121,26 @@ fn injected_credential_is_renamed_for_another_backend_but_not_for_a_rotation_or_
 }
 
 #[test]
+fn injected_credential_keeps_its_name_when_a_route_of_another_gateway_or_of_none_uses_it() {
+    let filter = route_filter("key", "credentialInjection: {credential: {valueRef: {name: key}}}");
+    let key = "apiVersion: v1\nkind: Secret\nmetadata: {name: key, namespace: shop}\nstringData: {credential: a}";
+    let route = web("stock", &filter_ref("key"));
+    let gateway = GATEWAY.split("---").nth(1).unwrap();
+    let second_gateway = gateway.replace("name: edge", "name: second");
+    let mut fleet = Fleet::new();
+    let first = fleet.sent(&[&route, &filter, key, &second_gateway]);
+
+    for parent in ["name: second", "name: missing", "name: edge, sectionName: missing"] {
+        let other = web("cart", &filter_ref("key")).replace("name: web", "name: elsewhere");
+        let other = other.replace("name: edge", parent);
+        assert!(
+            fleet.sent(&[&route, &filter, key, &second_gateway, &other]) == first,
+            "{parent}"
+        );
+    }
+}
+
+#[test]
 fn renewed_ca_of_a_backend_or_a_processor_changes_only_its_secret() {
     let tls = "apiVersion: gateway.networking.k8s.io/v1\nkind: BackendTLSPolicy\nmetadata: {name: cart, namespace: shop}\n\
         spec: {targetRefs: [{group: '', kind: Service, name: cart}], \
