@@ -295,7 +295,8 @@ impl ParentDecision {
     }
 
     /// The key of the fleet that serves the parent; `None` if the parent isn't ours.
-    pub(crate) const fn ir_key(&self) -> Option<&Arc<str>> {
+    #[doc(hidden)]
+    pub const fn ir_key(&self) -> Option<&Arc<str>> {
         match &self.outcome {
             ParentOutcome::Ours { ir_key, .. } => Some(ir_key),
             _ => None,

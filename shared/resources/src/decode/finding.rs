@@ -69,6 +69,18 @@ impl ManifestFinding {
         *name == *key.name && (*namespace == *key.namespace || key.namespace.is_empty())
     }
 
+    /// Each kind and key for which [`Self::is_about`] holds: with the written namespace, and without any.
+    #[doc(hidden)]
+    pub fn objects(&self) -> Vec<(&str, ObjectKey)> {
+        let Some((kind, written_key)) = self.object.as_deref().and_then(|object| object.split_once(' ')) else {
+            return Vec::new();
+        };
+        let (namespace, name) = written_key.split_once('/').unwrap_or(("default", written_key));
+        let mut objects = vec![(kind, ObjectKey::new(namespace, name)), (kind, ObjectKey::cluster(name))];
+        objects.dedup();
+        objects
+    }
+
     /// The name of the ignored object, if this finding reports an unknown kind or version.
     pub fn ignored_object_name(&self) -> Option<&str> {
         if !self.path.is_empty() {

@@ -60,7 +60,8 @@ pub fn intersect(
 }
 
 /// The key under which a listener's hostname is indexed: the name itself, or the domain of a wildcard.
-pub(crate) fn index_key(hostname: &str) -> &str {
+#[doc(hidden)]
+pub fn index_key(hostname: &str) -> &str {
     if hostname.starts_with('*') {
         domains(hostname).next().unwrap_or_default()
     } else {
@@ -79,7 +80,8 @@ fn domains(name: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The [`index_key`]s of the listeners that can take one of the `route`'s hostnames from `listener`.
-pub(crate) fn keys_of_closer_listeners<'n>(route: &'n [String], listener: &ListenerContext) -> Vec<&'n str> {
+#[doc(hidden)]
+pub fn keys_of_closer_listeners<'n>(route: &'n [String], listener: &ListenerContext) -> Vec<&'n str> {
     let mut keys = Vec::new();
     for name in route {
         match hostname(listener) {
@@ -103,7 +105,8 @@ pub(crate) fn is_closer(other: &MergedGatewayListener, listener: &ListenerContex
 }
 
 /// `listener` as the other listeners on its port see it; `None` if it has no hostname.
-pub(crate) fn as_neighbour(listener: &ListenerContext) -> Option<MergedGatewayListener> {
+#[doc(hidden)]
+pub fn as_neighbour(listener: &ListenerContext) -> Option<MergedGatewayListener> {
     Some(MergedGatewayListener {
         port: listener.listener.port,
         hostname: hostname(listener)?.to_owned(),

@@ -107,6 +107,24 @@ impl PatchScope {
         &self.policy
     }
 
+    /// The Gateways that the policy is for.
+    #[doc(hidden)]
+    pub const fn gateways(&self) -> &BTreeSet<ObjectKey> {
+        &self.gateways
+    }
+
+    /// The IR names of the listeners that a patch is for.
+    #[doc(hidden)]
+    pub const fn listeners(&self) -> &BTreeSet<Arc<str>> {
+        &self.listeners
+    }
+
+    /// The clusters that a patch is for.
+    #[doc(hidden)]
+    pub const fn clusters(&self) -> &BTreeSet<String> {
+        &self.clusters
+    }
+
     /// Whether the policy is for this Gateway.
     pub fn has_gateway(&self, key: &ObjectKey) -> bool {
         self.gateways.contains(key)
