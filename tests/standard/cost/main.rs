@@ -13,6 +13,7 @@ mod counting;
 mod lean_profile;
 mod plugin;
 mod proxy;
+mod shapes;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -16,6 +16,8 @@ CONCURRENCY = 3
 
 def collection(api_version: str, kind: str, namespace: str) -> str:
     """The path of the objects of a kind."""
+    if kind == "Namespace":
+        return "/api/v1/namespaces"
     root = "api" if api_version == "v1" else "apis"
     plural = kind.lower().replace("policy", "policie") + "s"
     return f"/{root}/{api_version}/namespaces/{namespace}/{plural}"

@@ -39,6 +39,8 @@ class Arguments:
     only_scenarios: bool
     traffic_seconds: int
     plugin: Path | None
+    tenants: int
+    tenant_routes: int
 
 
 def positive(text: str) -> int:
@@ -101,7 +103,9 @@ def parse() -> Arguments:
     add("--envoy-image", metavar="IMAGE", help="the image of the proxies, set with an EnvoyProxy")
     add("--only-scenarios", action="store_true", help="keep an earlier run's routes, add the rest, and change none")
     add("--traffic-seconds", type=positive, default=180, metavar="N", help="how long `in_use` lasts [default: 180]")
-    add("--plugin", type=executable, metavar="FILE", help="the kubectl-gateway whose `status -A` is timed in `in_use`")
+    add("--plugin", type=executable, metavar="FILE", help="the kubectl-gateway whose `status -A` scenarios time")
+    add("--tenants", type=positive, default=250, metavar="N", help="for the scenario `tenants` [default: 250]")
+    add("--tenant-routes", type=positive, default=1, metavar="N", help="the routes of each tenant [default: 1]")
     a = parser.parse_args()
     return Arguments(
         gateway_class=a.cls,
@@ -119,4 +123,6 @@ def parse() -> Arguments:
         only_scenarios=a.only_scenarios,
         traffic_seconds=a.traffic_seconds,
         plugin=a.plugin,
+        tenants=a.tenants,
+        tenant_routes=a.tenant_routes,
     )

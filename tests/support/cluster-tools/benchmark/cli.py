@@ -8,7 +8,7 @@ from . import api_server
 from .arguments import Arguments, parse
 from .backends import ECHO_PODS, create_services, start_echo_server
 from .changes import measure_changes
-from .fleet import Fleet
+from .fleet import Fleet, find_fleet
 from .load import create_namespace, measure_load, serve_first_route
 from .objects import bench_route, gateway_objects, kubectl, names
 from .report import Result, result, table
@@ -64,20 +64,24 @@ def add_missing_routes(arguments: Arguments, fleet: Fleet) -> Result:
 def run_scenarios(arguments: Arguments, fleet: Fleet, results: list[Result]) -> None:
     """Adds the figures of each scenario to the last result."""
     with api_server.connect() as api:
-        setup = Setup(
-            api,
-            arguments.gateway_class,
-            arguments.process,
-            fleet,
-            arguments.sizes[-1],
-            arguments.traffic_seconds,
-            arguments.plugin,
-        )
         for name in arguments.scenarios:
+            setup = Setup(
+                api,
+                arguments.gateway_class,
+                arguments.process,
+                fleet,
+                arguments.sizes[-1],
+                arguments.traffic_seconds,
+                arguments.plugin,
+                arguments.tenants,
+                arguments.tenant_routes,
+            )
             print(f"scenario {name}", file=sys.stderr)
             results[-1][name] = SCENARIOS[name](setup)
             print(json.dumps({name: results[-1][name]}), flush=True)
             save(arguments, results)
+            if name == "proxy_rollout":
+                fleet = find_fleet(fleet.address)
 
 
 def main() -> None:

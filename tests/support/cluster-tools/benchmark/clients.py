@@ -35,11 +35,11 @@ async def failures_of_routes(connection: Connection, routes: range) -> int:
         return sum([await failure_of_request(connection, route) is not None for route in routes])
 
 
-def start_steady_client(address: str) -> Traffic[str]:
+def start_steady_client(address: str, route: int = 0) -> Traffic[str]:
     """Sends requests to a route that does not change. A failure closes the connection."""
 
     async def send(connection: Connection) -> str | None:
-        if failure := await failure_of_request(connection, 0):
+        if failure := await failure_of_request(connection, route):
             connection.close()
         return failure
 

@@ -53,30 +53,36 @@ def gateway_objects(gateway_class: str, proxies: int | None, envoy_image: str | 
     return [envoy_proxy, gateway | {"spec": spec}]
 
 
-def echo_server(pods: int) -> list[Manifest]:
+def echo_server(pods: int, name: str = "echo", **container: object) -> list[Manifest]:
+    """Each pod responds with its name."""
+    environment = [
+        {"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}},
+        {"name": "NAMESPACE", "value": "bench"},
+    ]
     return [
         {
             "apiVersion": "v1",
             "kind": "Service",
-            "metadata": {"name": "echo", "namespace": "bench"},
-            "spec": {"selector": {"app": "echo"}, "ports": [{"port": 3000}]},
+            "metadata": {"name": name, "namespace": "bench"},
+            "spec": {"selector": {"app": name}, "ports": [{"port": 3000}]},
         },
         {
             "apiVersion": "apps/v1",
             "kind": "Deployment",
-            "metadata": {"name": "echo", "namespace": "bench"},
+            "metadata": {"name": name, "namespace": "bench"},
             "spec": {
                 "replicas": pods,
-                "selector": {"matchLabels": {"app": "echo"}},
+                "selector": {"matchLabels": {"app": name}},
                 "template": {
-                    "metadata": {"labels": {"app": "echo"}},
+                    "metadata": {"labels": {"app": name}},
                     "spec": {
                         "containers": [
                             {
                                 "name": "echo",
                                 "image": "registry.k8s.io/gateway-api/echo-basic:v1.5.1",
                                 "ports": [{"containerPort": 3000}],
-                                "env": [{"name": "POD_NAME", "value": "x"}, {"name": "NAMESPACE", "value": "bench"}],
+                                "env": environment,
+                                **container,
                             }
                         ]
                     },

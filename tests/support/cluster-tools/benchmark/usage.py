@@ -3,8 +3,9 @@
 import os
 import re
 import sys
-import time
 from pathlib import Path
+
+from gateway_testing.machine import cpu_seconds
 
 HZ = os.sysconf("SC_CLK_TCK")
 
@@ -57,8 +58,7 @@ def stat_seconds(stat: str) -> float:
 
 def process_cpu(pid: int) -> float:
     try:
-        # The ID that clock_getcpuclockid(3) returns on Linux. This clock counts nanoseconds, and `stat` counts ticks.
-        return time.clock_gettime((~pid << 3) | 2)
+        return cpu_seconds(pid)
     except OSError:
         return stat_seconds(read(pid, "stat"))
 
@@ -80,6 +80,11 @@ def main_thread_cpu(pid: int) -> float:
 def rss(processes: list[int]) -> float:
     """Resident memory, in MiB."""
     return sum(int(kib) for pid in processes for kib in re.findall(r"VmRSS:\s+(\d+)", read(pid, "status"))) / 1024
+
+
+def peak_rss(processes: list[int]) -> float:
+    """The highest resident memory since they started, in MiB."""
+    return sum(int(kib) for pid in processes for kib in re.findall(r"VmHWM:\s+(\d+)", read(pid, "status"))) / 1024
 
 
 # The file with a container's usage, and the entry of memory.stat that the kubelet subtracts, for cgroup v2 and v1.

@@ -19,6 +19,8 @@ from gateway_testing.net.stream import Stream
 
 STARTUP_SECONDS = 120
 POLL_SECONDS = 0.2
+API_SOCKET = "state/sockets/api.sock"
+API_PORT = 19010
 SLOTS_BY_DEFAULT_SINCE = (1, 40)
 
 
@@ -121,21 +123,26 @@ def keep_files(folder: Path, destination: Path) -> None:
         shutil.copy(file, destination)
 
 
-async def _connect(folder: Path, process: asyncio.subprocess.Process) -> Stream:
+async def _connect(folder: Path, address: str, process: asyncio.subprocess.Process) -> Stream:
     deadline = time.monotonic() + STARTUP_SECONDS
     while process.returncode is None and time.monotonic() < deadline:
         with contextlib.suppress(OSError):
-            return Stream(*await asyncio.open_unix_connection(folder / "state/sockets/api.sock"))
+            if address.startswith("unix:"):
+                return Stream(*await asyncio.open_unix_connection(folder / API_SOCKET))
+            return Stream(*await asyncio.open_connection("127.0.0.1", API_PORT))
         await asyncio.sleep(POLL_SECONDS / 10)
     raise LoadError(f"the agent did not start: {(folder / 'agent.log').read_text()[-500:]}")
 
 
 class Agent:
-    """Serves the manifests in `folder`/objects. It can start again with the same state directory."""
+    """Serves the manifests in `folder`/objects. It can start again with the same state directory.
+
+    Without `envoy`, it runs no proxies, and its API listens on API_PORT.
+    """
 
     def __init__(
         self,
-        envoy: Path,
+        envoy: Path | None,
         folder: Path,
         profile: Profile,
         flags: list[str],
@@ -146,12 +153,16 @@ class Agent:
     ) -> None:
         configuration = _configuration(folder, profile, {"UnknownFieldWarnings": True, **(runtime_flags or {})})
         configuration["extensionApis"]["enableEnvoyPatchPolicy"] = patches
+        if not envoy:
+            del configuration["provider"]["custom"]["infrastructure"]
         (folder / "envoy-gateway.yaml").write_text(json.dumps(configuration, indent=2))
+        # For the plugin's `--agent`.
+        self.address = f"unix:{folder / API_SOCKET}" if envoy else f"127.0.0.1:{API_PORT}"
         self._folder = folder
         self._environment = environment
         self._flags = [f"--config={folder}/envoy-gateway.yaml", f"--state-dir={folder}/state", *flags]
         self._flags += [
-            f"--envoy-binary={envoy}",
+            f"--envoy-binary={envoy}" if envoy else f"--api-address={self.address}",
             "--admin-address=127.0.0.1:0",
             f"--metrics-address={metrics_address}",
         ]
@@ -163,13 +174,19 @@ class Agent:
         """Whether the process has started, and has not exited."""
         return self._process is not None and self._process.returncode is None
 
+    @property
+    def pid(self) -> int:
+        """The ID of the process that has started."""
+        assert self._process
+        return self._process.pid
+
     async def start(self, binary: Path) -> Api:
         """Returns when the API accepts a connection."""
         with (self._folder / "agent.log").open("a") as log:
             self._process = await asyncio.create_subprocess_exec(
                 binary, *self._flags, env=self._environment, stdout=log, stderr=log
             )
-        self._stream = await _connect(self._folder, self._process)
+        self._stream = await _connect(self._folder, self.address, self._process)
         return Api(self._stream)
 
     async def stop(self, how: signal.Signals = signal.SIGTERM) -> None:

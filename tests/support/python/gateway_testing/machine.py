@@ -1,8 +1,9 @@
-"""The ports and open files of this machine."""
+"""The ports, open files and processes of this machine."""
 
 import contextlib
 import resource
 import socket
+import time
 from collections.abc import Iterator
 
 # Below the ephemeral ports, and between the agent's default ports and those. The first ports of a block are the mocks'.
@@ -26,6 +27,12 @@ def free_ports(count: int) -> Iterator[int]:
             yield first + 1
             return
     raise OSError(f"no block of free ports in {PORT_BLOCKS}")
+
+
+def cpu_seconds(pid: int) -> float:
+    """The user and system time of all threads of a process, to the nanosecond. Raises OSError if it has exited."""
+    # The ID that clock_getcpuclockid(3) returns on Linux.
+    return time.clock_gettime((~pid << 3) | 2)
 
 
 def raise_file_limit() -> None:

@@ -29,11 +29,15 @@ LIMITS: Manifest = {
 }
 
 
-def connect(proxy: Proxy) -> Connection:
+def trusting_context() -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
-    return Connection(proxy.address, proxy.port, TIMEOUT_SECONDS, context)
+    return context
+
+
+def connect(proxy: Proxy, server_name: str | None = None) -> Connection:
+    return Connection(proxy.address, proxy.port, TIMEOUT_SECONDS, trusting_context(), server_name)
 
 
 def policy(kind: str, route: int, spec: Manifest) -> Manifest:

@@ -27,6 +27,8 @@ class Setup:
     routes: int
     traffic_seconds: int
     plugin: Path | None
+    tenants: int
+    tenant_routes: int
 
     def cost(self, action: Callable[[], Figures | None]) -> Figures:
         """The action's figures, the control plane's CPU time until it is idle again, and its memory then."""

@@ -1,0 +1,72 @@
+"""Measures the CPU time of each shape at a size and at ten times that, and fails if it grows too fast."""
+
+import argparse
+import asyncio
+import sys
+import tempfile
+from pathlib import Path
+
+from gateway_testing.agent import LoadError
+from gateway_testing.machine import raise_file_limit
+from gateway_testing.shapes.catalog import FAMILIES, SHAPES
+from gateway_testing.shapes.model import Shape
+from shape_costs import Binaries, Costs, ShapeError, agent_costs, plugin_costs
+
+GROWTH = 15
+# One change also copies and sends lists that grow, such as a route configuration.
+GROWTH_OF_ONE_CHANGE = 3
+NOISE_SECONDS = 0.01
+
+
+def measure(arguments: argparse.Namespace, shape: Shape, size: int) -> Costs:
+    binaries = Binaries(arguments.binaries.resolve(), arguments.envoy.resolve())
+    with tempfile.TemporaryDirectory() as folder:
+        costs = plugin_costs(binaries, shape, size, Path(folder))
+        if not arguments.plugin_only:
+            costs |= asyncio.run(agent_costs(binaries, shape, size, Path(folder)))
+    return costs
+
+
+def check(arguments: argparse.Namespace, shape: Shape) -> list[str]:
+    """Prints the rows of the shape, and returns those that grow too fast."""
+    small = measure(arguments, shape, arguments.size)
+    large = measure(arguments, shape, 10 * arguments.size)
+    constant = {change.name for change in shape.changes(arguments.size) if shape.is_constant(change)}
+    failures = []
+    for name, seconds in large.items():
+        limit = GROWTH_OF_ONE_CHANGE if name in constant else GROWTH
+        row = f"{shape.name:30}{name:36}{small[name] * 1e3:9.1f}{seconds * 1e3:10.1f}{seconds / small[name]:8.1f}"
+        if seconds > limit * small[name] + NOISE_SECONDS:
+            row += f"  above {limit}"
+            failures.append(row)
+        print(row, flush=True)
+    return failures
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--binaries", type=Path, required=True, help="the directory of the agent and the plugin")
+    parser.add_argument("--envoy", type=Path, required=True)
+    parser.add_argument("--only", nargs="+", choices=[*SHAPES, *FAMILIES], metavar="NAME", help="shapes or families")
+    parser.add_argument("--size", type=int, default=200, help="the smaller number of items [default: 200]")
+    parser.add_argument("--plugin-only", action="store_true", help="start no agent")
+    arguments = parser.parse_args()
+    if arguments.size < 5:
+        parser.error("--size must be at least 5")
+    raise_file_limit()
+
+    shapes = [shape for name in arguments.only or FAMILIES for shape in FAMILIES.get(name) or [SHAPES[name]]]
+    print(f"{'CPU time in ms':66}{arguments.size:9}{10 * arguments.size:10}{'growth':>8}")
+    failures = []
+    for shape in shapes:
+        try:
+            failures += check(arguments, shape)
+        except (ShapeError, LoadError) as error:
+            failures.append(f"{shape.name}: {error}")
+            print(failures[-1], flush=True)
+    if failures:
+        sys.exit("\n".join(["error: these failed:", *failures]))
+
+
+if __name__ == "__main__":
+    main()

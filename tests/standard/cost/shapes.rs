@@ -1,0 +1,287 @@
+//! How the allocations for each shape of objects grow with its size. `tests/long/shapes/README.md` has the rules.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use gateway_agent_controller::translation::observer::TranslationObserver as _;
+use gateway_agent_history::journal::Journal;
+use gateway_api::any_object::AnyObject;
+use gateway_api::config::Config;
+use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_pipeline::{self as pipeline, Cache, PipelineOutput};
+use gateway_resources::{Resources, decode};
+use gateway_tests::plugin::plugin;
+use gateway_translate::status::object::{HeldFleets, Statuses};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::counting::{ALLOCATOR, alone};
+
+/// The cost at this size is that of the objects that each shape has anyway.
+const BASE: usize = 2;
+const SMALL: usize = 5;
+const LARGE: usize = 10 * SMALL;
+
+/// A shape at one size, as the generator prints it.
+#[derive(Deserialize)]
+struct Sample {
+    configuration: Value,
+    manifests: String,
+    /// The rows that `status -A` must print, counted by their kind and their code or state.
+    rows: BTreeMap<String, usize>,
+    changes: Vec<Change>,
+}
+
+#[derive(Deserialize)]
+struct Change {
+    name: String,
+    /// Whether it must cost the same at each size.
+    is_constant: bool,
+    written: String,
+    deleted: String,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Cost {
+    allocations: usize,
+    bytes: usize,
+}
+
+/// By the name of a change or a command.
+type Costs = BTreeMap<String, Cost>;
+
+/// The samples of each shape of `family`, in the three sizes.
+fn generate(family: &str) -> BTreeMap<String, [Sample; 3]> {
+    let output = Command::new("python3")
+        .args(["-m", "gateway_testing.shapes", "--json", family])
+        .args([BASE, SMALL, LARGE].map(|size| size.to_string()))
+        .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/support/python"))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+fn counted<T>(work: impl FnOnce() -> T) -> (T, Cost) {
+    let before = ALLOCATOR.stats();
+    let result = work();
+    let used = ALLOCATOR.stats() - before;
+    let cost = Cost {
+        allocations: used.allocations,
+        bytes: used.bytes_allocated,
+    };
+    (result, cost)
+}
+
+fn objects(manifests: &str) -> Vec<AnyObject> {
+    if manifests.is_empty() {
+        return Vec::new();
+    }
+    let decoded = decode::manifests("shape", manifests);
+    assert_eq!(decoded.errors, []);
+    decoded.objects.into_iter().map(|found| found.object).collect()
+}
+
+/// What the agent computes between the objects and its connections: the snapshots, the journal and the statuses.
+struct Translator {
+    config: Config,
+    resources: Resources,
+    cache: Cache,
+    journal: Journal,
+    output: PipelineOutput,
+}
+
+impl Translator {
+    fn start(config: Config, objects: Vec<AnyObject>) -> Self {
+        let mut resources = Resources::default();
+        resources.set_runtime_flags(Arc::default());
+        let mut cache = Cache::default();
+        let output = pipeline::run_for_proxies(&resources, &config, &mut cache);
+        let mut translator = Self {
+            config,
+            resources,
+            cache,
+            journal: Journal::default(),
+            output,
+        };
+        translator.apply(objects, &[]);
+        translator
+    }
+
+    fn apply(&mut self, written: Vec<AnyObject>, deleted: &[AnyObject]) {
+        for object in written {
+            self.resources.insert(object);
+        }
+        for object in deleted {
+            self.resources.remove(object);
+        }
+        let output = pipeline::run_for_proxies(&self.resources, &self.config, &mut self.cache);
+        self.record(&output);
+        self.derive_changed_statuses(&output);
+        self.output = output;
+    }
+
+    fn record(&self, output: &PipelineOutput) {
+        let now = SystemTime::now();
+        self.journal
+            .changed(&self.output.resources, &output.resources, now, now);
+        for (key, snapshot) in &output.snapshots {
+            let before = self.output.snapshots.get(key).map(|before| &*before.table);
+            if before.is_none_or(|before| before.version() != snapshot.table.version()) {
+                self.journal.published(key, before, &snapshot.table, now);
+            }
+        }
+    }
+
+    fn derive_changed_statuses(&self, output: &PipelineOutput) {
+        let held = HeldFleets::new();
+        let report = output.xds_build_report();
+        let earlier_report = self.output.xds_build_report();
+        let statuses = Statuses {
+            resources: &output.resources,
+            config: &self.config,
+            translation: &output.translation,
+            live: None,
+            held: &held,
+            served: &report,
+        };
+        let earlier = Statuses {
+            resources: &self.output.resources,
+            translation: &self.output.translation,
+            served: &earlier_report,
+            ..statuses
+        };
+        for subject in &statuses.changed_since(&earlier) {
+            drop(statuses.of(subject));
+        }
+    }
+}
+
+fn measure_agent(sample: &Sample, costs: &mut Costs) {
+    let file: EnvoyGateway =
+        serde_json::from_value(json!({"extensionApis": sample.configuration["extensionApis"]})).unwrap();
+    let config = Config::new(&file);
+    let first_objects = objects(&sample.manifests);
+    let (mut translator, cost) = counted(|| Translator::start(config, first_objects));
+    costs.insert("cold start".to_owned(), cost);
+
+    for change in &sample.changes {
+        let written = objects(&change.written);
+        let deleted = objects(&change.deleted);
+        let ((), cost) = counted(|| translator.apply(written, &deleted));
+        // A table that doubles can add to any one round.
+        let least = costs.entry(change.name.clone()).or_insert(cost);
+        least.allocations = least.allocations.min(cost.allocations);
+        least.bytes = least.bytes.min(cost.bytes);
+    }
+}
+
+fn counted_rows(status: &str) -> BTreeMap<String, usize> {
+    let status: Value = serde_json::from_str(status).unwrap();
+    let mut rows = BTreeMap::new();
+    for row in status["items"].as_array().unwrap() {
+        let kind = row["object"]["kind"].as_str().unwrap();
+        let verdict = row.get("code").unwrap_or(&row["state"]).as_str().unwrap();
+        *rows.entry(format!("{kind} {verdict}")).or_default() += 1;
+    }
+    rows
+}
+
+fn measure_plugin(shape: &str, sample: &Sample, costs: &mut Costs) {
+    let input = format!("{}\n---\n{}", sample.configuration, sample.manifests);
+    let ((exit, out, err), cost) = counted(|| plugin(&["status", "-A", "-f", "-", "-o", "json"], &input));
+    assert!(exit.code() <= 1, "{shape}: status: {err}");
+    assert_eq!(counted_rows(&out), sample.rows, "{shape} is not what it claims");
+    costs.insert("status -A".to_owned(), cost);
+
+    let ((exit, _, err), cost) = counted(|| plugin(&["analyze", "-f", "-"], &input));
+    assert!(exit.code() <= 1, "{shape}: analyze: {err}");
+    costs.insert("analyze".to_owned(), cost);
+}
+
+fn measure(shape: &str, sample: &Sample) -> Costs {
+    let mut costs = Costs::new();
+    measure_plugin(shape, sample, &mut costs);
+    measure_agent(sample, &mut costs);
+    costs
+}
+
+/// Whether `large` is too much, after `base` and `small`.
+fn grows_too_fast(base: Cost, small: Cost, large: Cost, is_constant: bool) -> bool {
+    let added_items = LARGE - SMALL;
+    // Trees get deeper, but that takes less than one allocation for each item.
+    let mut limit = small.allocations + added_items;
+    if !is_constant {
+        // Without the fixed cost, which would hide the growth at these sizes.
+        let linear = small.allocations.saturating_sub(base.allocations) * added_items / (SMALL - BASE);
+        limit += linear * 3 / 2;
+    }
+    large.allocations >= limit || large.bytes > 15 * small.bytes
+}
+
+fn check(family: &str) {
+    let _alone = alone();
+    let mut failures = Vec::new();
+    for (shape, [base_sample, small_sample, large_sample]) in generate(family) {
+        // The first run loads the schemas of the shape's kinds, which stay.
+        measure(&shape, &base_sample);
+        let base = measure(&shape, &base_sample);
+        let small = measure(&shape, &small_sample);
+        for (name, large) in measure(&shape, &large_sample) {
+            let change = large_sample.changes.iter().find(|change| change.name == name);
+            let is_constant = change.is_some_and(|change| change.is_constant);
+            let base = base[&name];
+            let small = small[&name];
+            let line = format!(
+                "{shape}: {name}: {}, {} and {} allocations; {}, {} and {} bytes",
+                base.allocations, small.allocations, large.allocations, base.bytes, small.bytes, large.bytes
+            );
+            println!("{line}");
+            if grows_too_fast(base, small, large, is_constant) {
+                failures.push(line);
+            }
+        }
+    }
+    assert!(
+        failures.is_empty(),
+        "with {BASE}, {SMALL} and {LARGE} items, these grow too fast:\n{}",
+        failures.join("\n")
+    );
+}
+
+#[test]
+fn shapes_of_routes_allocate_in_proportion_to_their_size() {
+    check("routes");
+}
+
+#[test]
+fn shapes_of_backends_allocate_in_proportion_to_their_size() {
+    check("backends");
+}
+
+#[test]
+fn shapes_of_listeners_allocate_in_proportion_to_their_size() {
+    check("listeners");
+}
+
+#[test]
+fn shapes_of_policies_allocate_in_proportion_to_their_size() {
+    check("policies");
+}
+
+#[test]
+fn guard_rejects_a_scan_for_one_change_and_a_square_for_all() {
+    let fails = |allocations: fn(usize) -> usize, is_constant: bool| {
+        let [base, small, large] = [BASE, SMALL, LARGE].map(|size| Cost {
+            allocations: allocations(size),
+            bytes: 1,
+        });
+        grows_too_fast(base, small, large, is_constant)
+    };
+    assert!(!fails(|_| 5_000, true));
+    assert!(fails(|size| 5_000 + size, true));
+    assert!(!fails(|size| 100_000 + 1_000 * size, false));
+    assert!(fails(|size| 100_000 + 1_000 * size + 20 * size * size, false));
+}

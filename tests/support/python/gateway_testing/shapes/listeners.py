@@ -1,0 +1,106 @@
+"""ListenerSets of one Gateway, with their certificates and ClientTrafficPolicies."""
+
+from gateway_testing.data import Json
+from gateway_testing.shapes import objects as build
+from gateway_testing.shapes.model import Shape, each, item_index
+
+NAMES_PER_TENANT = 16
+FIRST_PORT = 21_000
+
+
+def tenant_hostname(name: str, number: int) -> str:
+    return f"r{number}.{name}.example.com"
+
+
+def tenant_secret(name: str, version: int) -> Json:
+    hostnames = [tenant_hostname(name, number) for number in range(NAMES_PER_TENANT)]
+    return build.tls_secret(name, hostnames, version, name)
+
+
+def tenant(name: str, version: int, routes: int = 1) -> list[Json]:
+    """A namespace with a Service, a certificate, a ListenerSet with a wildcard listener, and Routes."""
+    listener = build.https_listener(f"*.{name}.example.com", {"name": name})
+    objects = [
+        build.namespace_object(name),
+        *build.backend(name, version, name),
+        tenant_secret(name, version),
+        build.listener_set(name, listener, namespace=name),
+    ]
+    parents = [build.reference("ListenerSet", name)]
+    for number in range(routes):
+        rule = build.rule(build.backend_ref(name), version)
+        hostnames = [tenant_hostname(name, number)]
+        objects.append(build.route(f"r{number}", rule, namespace=name, parentRefs=parents, hostnames=hostnames))
+    return objects
+
+
+def _set_with_route(name: str, listener: Json, version: int = 0) -> list[Json]:
+    route = build.web_route(name, version, parentRefs=[build.reference("ListenerSet", name)])
+    return [build.listener_set(name, listener), route]
+
+
+def _http_set(name: str, version: int) -> list[Json]:
+    """An edit admits the Routes of another namespace."""
+    names = {"key": "kubernetes.io/metadata.name", "operator": "In", "values": [build.NAMESPACE, f"v{version}"]}
+    allowed = {"namespaces": {"from": "Selector", "selector": {"matchExpressions": [names]}}}
+    return _set_with_route(
+        name, build.listener("HTTP", build.HTTP_PORT, hostname=f"{name}.example.com", allowedRoutes=allowed)
+    )
+
+
+def _https_set(name: str, secret: str, version: int = 0) -> list[Json]:
+    return _set_with_route(name, build.https_listener(f"{name}.example.com", {"name": secret}), version)
+
+
+def _own_secret(name: str, secret: str, version: int = 0) -> Json:
+    return build.tls_secret(secret, [f"{name}.example.com"], version)
+
+
+def _own_port(name: str, version: int, protocol: str) -> list[Json]:
+    rule = {"backendRefs": [build.backend_ref(name, weight=1 + version)]}
+    return [
+        build.listener_set(name, build.listener(protocol, FIRST_PORT + item_index(name))),
+        build.route(name, rule, kind=f"{protocol}Route", parentRefs=[build.reference("ListenerSet", name)]),
+        build.service(name, protocol=protocol),
+        build.endpoint_slice(name, version, protocol=protocol),
+    ]
+
+
+def _client_validation(name: str, version: int) -> list[Json]:
+    settings = {
+        "tls": {"clientValidation": {"caCertificateRefs": [build.reference("ConfigMap", name)]}},
+        "timeout": {"http": {"idleTimeout": f"{60 + version}s"}},
+    }
+    policy = build.policy("ClientTrafficPolicy", name, build.reference("ListenerSet", name), settings)
+    return [*_https_set(name, name), _own_secret(name, name), policy, build.ca_config_map(name, version)]
+
+
+def _client_policy_of_gateway(_size: int, version: int) -> list[Json]:
+    settings = {"timeout": {"http": {"idleTimeout": f"{60 + version}s"}}}
+    return [build.policy("ClientTrafficPolicy", "all", build.reference("Gateway", build.GATEWAY), settings)]
+
+
+SHAPES = [
+    Shape("tenants", tenant),
+    Shape("http-listener-sets", _http_set, _client_policy_of_gateway),
+    Shape(
+        "listeners-of-one-certificate",
+        lambda name, version: _https_set(name, "wildcard", version),
+        lambda _size, version: [build.tls_secret("wildcard", ["*.example.com"], version)],
+    ),
+    Shape(
+        "missing-certificates",
+        lambda name, version: [*_https_set(name, name), _own_secret(name, f"{name}x", version)],
+        problems=each("ListenerSet EGX-2101", "HTTPRoute EGX-2101"),
+    ),
+    Shape(
+        "conflicting-listeners",
+        lambda name, _version: [
+            build.listener_set(name, build.listener("HTTP", build.HTTP_PORT, hostname="shop.example.com"))
+        ],
+        problems=each("ListenerSet EGX-1206", but=1),
+    ),
+    Shape("client-certificates", _client_validation),
+    Shape("tcp-ports", lambda name, version: _own_port(name, version, "TCP")),
+    Shape("udp-ports", lambda name, version: _own_port(name, version, "UDP")),
+]
