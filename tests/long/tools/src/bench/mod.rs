@@ -1,7 +1,10 @@
 //! `make bench`: CPU time from parsed objects to encoded snapshots, and memory, for growing numbers of HTTPRoutes.
 //!
 //! Every size runs in a process of its own, so that its memory is its own. Each route has a host name, a Service and an
-//! EndpointSlice of its own, so that one endpoint's change is one cluster's change.
+//! EndpointSlice of its own, so that one endpoint's change is one cluster's change. Below that: what policies cost.
+//! `bench --policies 50` tries that part out with 50 in the place of its own sizes.
+
+mod policies;
 
 use std::process::Command;
 use std::sync::Arc;
@@ -27,12 +30,18 @@ const JOURNALS: u16 = 32;
 /// Measures the CPU time and memory of translations.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Measure only this number of routes
+    /// Measure only this number of routes, or of policies
     size: Option<usize>,
+    /// Measure policies instead of routes
+    #[arg(long)]
+    policies: bool,
 }
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
-    args.size.map_or_else(all_sizes, measure)
+    match *args {
+        Args { size, policies: true } => policies::measure(size),
+        Args { size, policies: false } => size.map_or_else(all_sizes, measure),
+    }
 }
 
 fn all_sizes() -> anyhow::Result<()> {
@@ -46,6 +55,9 @@ fn all_sizes() -> anyhow::Result<()> {
         if !status.success() {
             return Err(anyhow!("the run with {size} routes failed"));
         }
+    }
+    if !Command::new(&program).args(["bench", "--policies"]).status()?.success() {
+        return Err(anyhow!("what policies cost can't be measured"));
     }
     Ok(())
 }
