@@ -22,11 +22,18 @@ pub fn proxies(number: usize) -> String {
 
 /// `a`, `a and b`, `a, b and c`; the tail of a long list is only counted.
 pub fn list<S: AsRef<str>>(items: impl IntoIterator<Item = S>, conjunction: &str) -> String {
-    const SHOWN: usize = 4;
     let items: Vec<S> = items.into_iter().collect();
-    let mut shown: Vec<String> = items.iter().take(SHOWN).map(|item| item.as_ref().to_owned()).collect();
-    if items.len() > SHOWN {
-        shown.push(format!("{} more", items.len() - SHOWN));
+    list_of_first(&items, items.len(), conjunction)
+}
+
+/// Like [`list`], for the first `items` of `total`.
+#[doc(hidden)]
+pub fn list_of_first<S: AsRef<str>>(items: impl IntoIterator<Item = S>, total: usize, conjunction: &str) -> String {
+    const SHOWN: usize = 4;
+    let first = items.into_iter().take(SHOWN);
+    let mut shown: Vec<String> = first.map(|item| item.as_ref().to_owned()).collect();
+    if total > shown.len() {
+        shown.push(format!("{} more", total - shown.len()));
     }
     match shown.split_last() {
         None => String::new(),

@@ -353,9 +353,9 @@ impl Preview {
             for finding in preview.findings {
                 findings.add(finding, cluster);
             }
-            add_missing(&mut merged.objects, preview.objects);
-            add_missing(&mut merged.statuses, preview.statuses);
-            add_missing(&mut merged.resources, preview.resources);
+            add_missing(&mut merged.objects, preview.objects, |applied| applied.object.clone());
+            add_missing(&mut merged.statuses, preview.statuses, |change| change.object.clone());
+            add_missing(&mut merged.resources, preview.resources, |change| change.name.clone());
             merged.requests.extend(preview.requests);
             merged.checked.extend(preview.checked);
             merged.untried += preview.untried;
@@ -443,14 +443,22 @@ impl MergedFindings {
         if let Some(cluster) = cluster
             && let Some(merged) = self.in_order.get_mut(position)
         {
-            add_missing(&mut merged.finding.evidence, vec![Fact::new(IN_CLUSTER, cluster)]);
+            add_missing(
+                &mut merged.finding.evidence,
+                vec![Fact::new(IN_CLUSTER, cluster)],
+                |fact| fact.text.clone(),
+            );
         }
     }
 }
 
-/// Appends those of `more` that `items` doesn't have yet.
-fn add_missing<T: PartialEq>(items: &mut Vec<T>, mut more: Vec<T>) {
-    more.retain(|item| !items.contains(item));
+/// Appends those of `more` that `items` doesn't have yet. Only items with the same `key` are compared.
+fn add_missing<T: PartialEq, K: Ord>(items: &mut Vec<T>, mut more: Vec<T>, key: impl Fn(&T) -> K) {
+    let mut known: BTreeMap<K, Vec<&T>> = BTreeMap::new();
+    for item in items.iter() {
+        known.entry(key(item)).or_default().push(item);
+    }
+    more.retain(|item| known.get(&key(item)).is_none_or(|similar| !similar.contains(&item)));
     items.extend(more);
 }
 

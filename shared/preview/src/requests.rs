@@ -230,11 +230,11 @@ impl TestRequests {
             let ParentOutcome::Ours { gateway, .. } = &parent.outcome else {
                 continue;
             };
-            let Some(gateway_context) = context.outcome.translation.gateway(gateway) else {
+            let Some(gateway_context) = context.gateway(gateway) else {
                 continue;
             };
             for (listener, _, routes) in parent.attachments() {
-                let scheme = match gateway_context.listener(&listener.ir_name) {
+                let scheme = match context.listener(gateway_context, &listener.ir_name) {
                     Some(declared) if declared.listener.protocol == ProtocolType::Https => "https",
                     _ => "http",
                 };

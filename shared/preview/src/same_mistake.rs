@@ -30,12 +30,55 @@ struct Mistake {
     others: Vec<Finding>,
 }
 
+/// The mistakes in one scope.
+#[derive(Default)]
+struct Mistakes {
+    all: Vec<Mistake>,
+    /// The first mistake at each field, for each layer. Errors come first, so a consequence is that of one of these.
+    by_field: BTreeMap<String, BTreeMap<Option<char>, usize>>,
+    /// The mistakes with each code and reference.
+    by_reference: BTreeMap<(String, Option<String>), Vec<usize>>,
+}
+
+impl Mistakes {
+    /// Adds `found` to the first mistake that it belongs to, or as a new one.
+    fn add(&mut self, found: PreviewFinding) {
+        let finding = &found.finding;
+        let at_field = self.by_field.entry(field_of(finding).to_owned()).or_default();
+        let reference = (finding.code.clone(), reference_text(finding).map(str::to_owned));
+        let with_reference = self.by_reference.entry(reference).or_default();
+
+        let mut candidates: Vec<usize> = at_field.values().copied().collect();
+        if FindingTraits::of_code(&finding.code).rests_on(ProblemBasis::Referent) {
+            candidates.extend_from_slice(with_reference);
+        }
+        let is_same = |position: &usize| {
+            let mistake = self.all.get(*position);
+            mistake.is_some_and(|mistake| is_same_mistake(&mistake.first.finding, finding))
+        };
+        let same = candidates.into_iter().filter(is_same).min();
+        if let Some(mistake) = same.and_then(|position| self.all.get_mut(position)) {
+            mistake.others.push(found.finding);
+            return;
+        }
+
+        if finding.path.is_some() {
+            at_field.entry(layer(finding)).or_insert(self.all.len());
+            with_reference.push(self.all.len());
+        }
+        self.all.push(Mistake {
+            first: found,
+            others: Vec::new(),
+        });
+    }
+}
+
 /// `findings` in order, with one for each mistake. Only those of one object, state and suppression are joined.
 pub fn join(mut findings: Vec<PreviewFinding>) -> Vec<PreviewFinding> {
     // The first of a mistake's findings is kept: the most severe one, then that of the earliest layer.
     findings.sort_by_key(|found| (found.finding.severity, found.finding.code.clone()));
 
-    let mut by_scope: BTreeMap<JoinScope, Vec<Mistake>> = BTreeMap::new();
+    let mut by_scope: BTreeMap<JoinScope, Mistakes> = BTreeMap::new();
     for found in findings {
         let scope = JoinScope {
             state: found.state,
@@ -43,21 +86,11 @@ pub fn join(mut findings: Vec<PreviewFinding>) -> Vec<PreviewFinding> {
             object_kind: found.finding.object.kind.clone(),
             object_key: found.finding.object.key(),
         };
-        let mistakes = by_scope.entry(scope).or_default();
-        match mistakes
-            .iter_mut()
-            .find(|mistake| is_same_mistake(&mistake.first.finding, &found.finding))
-        {
-            Some(mistake) => mistake.others.push(found.finding),
-            None => mistakes.push(Mistake {
-                first: found,
-                others: Vec::new(),
-            }),
-        }
+        by_scope.entry(scope).or_default().add(found);
     }
 
     let mut joined = Vec::new();
-    for Mistake { mut first, others } in by_scope.into_values().flatten() {
+    for Mistake { mut first, others } in by_scope.into_values().flat_map(|mistakes| mistakes.all) {
         absorb(&mut first.finding, others);
         joined.push(first);
     }
@@ -91,20 +124,23 @@ fn has_same_reference(first: &Finding, later: &Finding) -> bool {
     if first.code != later.code || !FindingTraits::of_code(&first.code).rests_on(ProblemBasis::Referent) {
         return false;
     }
-    // The cause of a listener's finding has the listener's name.
-    let is_of_listener = has_code(
-        first,
-        &[catalogue::NO_SUCH_CERTIFICATE, catalogue::CERTIFICATE_NOT_PERMITTED],
-    );
-    if is_of_listener {
-        referent(first).is_some() && referent(first) == referent(later)
-    } else {
-        first.cause == later.cause
-    }
+    reference_text(first).is_some() && reference_text(first) == reference_text(later)
 }
 
-fn referent(finding: &Finding) -> Option<&Fact> {
-    EvidenceKind::RefersTo.lines(finding).next()
+/// The words that are the same for all findings with one code about one missing object.
+fn reference_text(finding: &Finding) -> Option<&str> {
+    // The cause of a listener's finding has the listener's name.
+    if has_code(
+        finding,
+        &[catalogue::NO_SUCH_CERTIFICATE, catalogue::CERTIFICATE_NOT_PERMITTED],
+    ) {
+        EvidenceKind::RefersTo
+            .lines(finding)
+            .next()
+            .map(|fact| fact.text.as_str())
+    } else {
+        Some(&finding.cause)
+    }
 }
 
 /// Names `others` in the evidence of `first`, and extends its fixes to their fields.

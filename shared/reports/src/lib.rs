@@ -18,6 +18,7 @@ pub mod foreign;
 pub mod gaps;
 pub mod grouped_status;
 pub mod headline;
+mod indexes;
 pub mod layers;
 pub mod other_owners;
 pub mod proxies;

@@ -131,7 +131,7 @@ fn known_gateway<'c>(context: &ExplainContext<'c>, parent: &ParentDecision) -> O
     if context.is_stand_in(ObjectKind::Gateway, gateway) {
         return None;
     }
-    context.outcome.translation.gateway(gateway).map(AsRef::as_ref)
+    context.gateway(gateway).map(AsRef::as_ref)
 }
 
 /// The rules in the `manifest` of `route`; none if they are guessed from the values of a chart.
@@ -151,7 +151,7 @@ fn origins(context: &ExplainContext<'_>, route: &RouteFragment) -> BTreeSet<Stri
             continue;
         };
         for (decision, hostnames, _) in parent.attachments() {
-            if let Some(own) = gateway.listeners.iter().find(|own| own.ir_name == decision.ir_name) {
+            if let Some(own) = context.listener(gateway, &decision.ir_name) {
                 origins.extend(
                     hostnames
                         .iter()

@@ -192,12 +192,12 @@ pub(crate) fn list_and_causes(context: &ExplainContext<'_>, filter: &Filter) -> 
 
     // The placeholders for unread objects are never shown.
     if let Some(reading) = context.cluster_read() {
-        for (kind, key) in &reading.stand_ins {
-            let stand_in = context.subject(kind.names().kind, key);
-            items.retain(|row| row.object != stand_in);
-        }
+        let stand_ins = reading.stand_ins.iter();
+        let hidden: BTreeSet<ReportedObject> = stand_ins
+            .map(|(kind, key)| context.subject(kind.names().kind, key))
+            .collect();
+        items.retain(|row| !hidden.contains(&row.object));
     }
-
     sort(&mut items);
     let list = StatusList {
         api_version: API_VERSION.to_owned(),

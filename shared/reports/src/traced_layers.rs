@@ -11,6 +11,7 @@ use crate::facts::ExplainContext;
 use crate::facts::provenance::{self, Provenance};
 use crate::facts::sources::with_dependency_file_problems;
 use crate::gaps;
+use crate::indexes::resource_sets;
 use crate::layers::traffic;
 use crate::subjects::{listener, route, rule};
 
@@ -28,7 +29,12 @@ pub fn of_rule(
         return Vec::new();
     };
 
-    let mut route_layers = route::layers(context, route, &[&parent]);
+    // Many requests of a preview may lead to one Route.
+    let place = (route.kind, route.key.clone(), ir_key.to_owned(), listener.to_owned());
+    let mut route_layers = context
+        .memo
+        .get(&place, || route::layers(context, route, &[&parent]))
+        .to_vec();
     let has_several_rules = route.kind.is_http() && parent.rules > 1;
     if !has_several_rules {
         return route_layers;
@@ -39,7 +45,7 @@ pub fn of_rule(
     let mut layers = rule::layers(context, route, &route_layers, index);
     let subject = context.subject(route.kind.kind(), &route.key);
     let generated = rule_resources(context, route, &parent, index);
-    layers.push(traffic::layer(context, &subject, &generated));
+    layers.push(traffic::layer(context, &subject, &resource_sets::own(generated)));
     layers
 }
 
@@ -95,10 +101,10 @@ fn rule_resources(
 
 /// The layers of the listener of `gateway` with the IR name `name`, without the problems about its Routes.
 pub fn of_listener(context: &ExplainContext<'_>, gateway: &ObjectKey, name: &str) -> Vec<LayerResult> {
-    let Some(gateway) = context.outcome.translation.gateway(gateway) else {
+    let Some(gateway) = context.gateway(gateway) else {
         return Vec::new();
     };
-    let Some(listener) = gateway.listener(name) else {
+    let Some(listener) = context.listener(gateway, name) else {
         return Vec::new();
     };
     let mut layers = listener::layers(context, gateway, listener);

@@ -181,7 +181,7 @@ impl RoutedGateways {
 
         let mut by_fleet = BTreeMap::new();
         for (key, fit) in &best_first {
-            if let Some(gateway) = context.outcome.translation.gateway(key) {
+            if let Some(gateway) = context.gateway(key) {
                 by_fleet.entry(Arc::clone(&gateway.ir_key)).or_insert(*fit);
             }
         }
@@ -463,7 +463,7 @@ fn unserved_gateway(
         let key = gateway.key();
         if gateway.spec.listeners.iter().any(is_for_request)
             && selected.is_none_or(|selected| *selected == key)
-            && context.outcome.translation.gateway(&key).is_none()
+            && context.gateway(&key).is_none()
         {
             unserved.push(key);
         }

@@ -66,6 +66,18 @@ pub fn one_of(fixes: impl IntoIterator<Item = Fix>) -> Vec<Fix> {
             omitted += 1;
         }
     }
+    as_choice(distinct, omitted)
+}
+
+/// Like [`one_of`], for the first `fixes` of `total` that are all different. It takes only those that it returns.
+#[doc(hidden)]
+pub fn one_of_distinct(fixes: impl IntoIterator<Item = Fix>, total: usize) -> Vec<Fix> {
+    let distinct: Vec<Fix> = fixes.into_iter().take(MAX_CANDIDATES).collect();
+    let omitted = total.saturating_sub(distinct.len());
+    as_choice(distinct, omitted)
+}
+
+fn as_choice(mut distinct: Vec<Fix>, omitted: usize) -> Vec<Fix> {
     if omitted > 0 {
         distinct.push(format!("or choose one of {omitted} more candidates").into());
     }

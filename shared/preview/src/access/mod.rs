@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use self::overlap::matches_overlap;
 pub use self::protection::Protection;
-use self::served::{ServedMatch, ServedMatches};
+use self::served::{Address, ServedMatch, ServedMatches};
 
 /// What a change does to the requests of one match of a Route.
 #[apply(serde_object!)]
@@ -58,10 +58,11 @@ pub fn changes(before: &PipelineOutput, after: &PipelineOutput) -> Vec<AccessCha
     let new = ServedMatches::from_output(after);
 
     let mut found = Vec::new();
+    let mut untaken = UntakenMatches::new();
     for current in new.iter() {
         match old.same_as(current) {
             Some(previous) => compare(before, previous, current, &mut found),
-            None => check_added(before, &old, &new, current, &mut found),
+            None => check_added(before, &old, &new, current, &mut untaken, &mut found),
         }
     }
     for previous in old.iter().filter(|previous| new.same_as(previous).is_none()) {
@@ -131,12 +132,16 @@ fn compare(
     found.push(change);
 }
 
+/// The old matches of each wider hostname whose requests no new match of another Route has taken yet.
+type UntakenMatches<'a> = BTreeMap<Address<'a>, Vec<ServedMatch<'a>>>;
+
 /// Checks a match that is only served afterwards.
-fn check_added(
+fn check_added<'a>(
     before: &PipelineOutput,
-    old: &ServedMatches<'_>,
-    new: &ServedMatches<'_>,
-    added: &ServedMatch<'_>,
+    old: &ServedMatches<'a>,
+    new: &ServedMatches<'a>,
+    added: &ServedMatch<'a>,
+    untaken: &mut UntakenMatches<'a>,
     found: &mut Vec<AccessChange>,
 ) {
     let effect = if added.fails() {
@@ -148,15 +153,23 @@ fn check_added(
     };
     found.push(change(effect, added, protection::required(added)));
 
-    for previous in old.for_host_of(added) {
-        if !takes_requests(new, added, previous) {
-            continue;
+    if let Some(of_host) = old.for_host_of(added) {
+        for previous in of_host.near(added) {
+            if matches_overlap(previous, added) && takes_requests(new, added, previous) {
+                check_protections(previous, added, found);
+                if !previous.is_of_same_route(added) {
+                    found.push(change(AccessEffect::Taken, previous, Vec::new()));
+                }
+            }
         }
-        if matches_overlap(previous, added) {
-            check_protections(previous, added, found);
-        }
-        if !previous.is_of_same_route(added) {
-            found.push(change(AccessEffect::Taken, previous, Vec::new()));
+        // The first match for a hostname hides all matches of the wider hostnames.
+        if let Some(wider) = of_host.all.first().filter(|first| first.hostname != added.hostname) {
+            let remaining = untaken
+                .entry(wider.address(wider.hostname))
+                .or_insert_with(|| of_host.all.clone());
+            for previous in remaining.extract_if(.., |previous| !previous.is_of_same_route(added)) {
+                found.push(change(AccessEffect::Taken, &previous, Vec::new()));
+            }
         }
     }
 
@@ -169,14 +182,9 @@ fn check_added(
     }
 }
 
-/// Whether `added` takes requests from `previous`, whose hostname is the same or wider.
+/// Whether `added` takes requests from `previous`, which overlaps with it, and whose hostname is the same or wider.
 fn takes_requests(new: &ServedMatches<'_>, added: &ServedMatch<'_>, previous: &ServedMatch<'_>) -> bool {
-    if previous.hostname == added.hostname {
-        let comes_first = new.same_as(previous).is_none_or(|kept| added.rank < kept.rank);
-        return comes_first && matches_overlap(previous, added);
-    }
-    // The first match for a hostname hides all matches of the wider hostnames.
-    true
+    previous.hostname != added.hostname || new.same_as(previous).is_none_or(|kept| added.rank < kept.rank)
 }
 
 /// Checks a match that is no longer served. Its requests go to the matches that it has hidden.
@@ -187,7 +195,8 @@ fn check_removed(
     found: &mut Vec<AccessChange>,
 ) {
     found.push(change(AccessEffect::Changed, removed, Vec::new()));
-    for next in new.for_host_of(removed) {
+    let of_host = new.for_host_of(removed);
+    for next in of_host.map(|of_host| of_host.near(removed)).unwrap_or_default() {
         if !matches_overlap(removed, next) {
             continue;
         }

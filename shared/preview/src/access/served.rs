@@ -46,7 +46,7 @@ enum Handler<'a> {
 
 /// Where requests arrive.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Address<'a> {
+pub(super) struct Address<'a> {
     fleet: &'a str,
     port: i32,
     is_udp: bool,
@@ -57,7 +57,43 @@ struct Address<'a> {
 #[derive(Default)]
 pub(super) struct ServedMatches<'a> {
     by_route: BTreeMap<&'a RouteId, Vec<ServedMatch<'a>>>,
-    by_address: BTreeMap<Address<'a>, Vec<ServedMatch<'a>>>,
+    by_address: BTreeMap<Address<'a>, HostMatches<'a>>,
+    /// The positions in `by_route`, by Route, hostname and path.
+    by_path: BTreeMap<(&'a RouteId, &'a str, Option<&'a str>), Vec<usize>>,
+}
+
+/// The matches for one port and hostname.
+#[derive(Default)]
+pub(super) struct HostMatches<'a> {
+    pub(super) all: Vec<ServedMatch<'a>>,
+    /// The positions in `all`, by [`ServedMatch::path`].
+    by_path: BTreeMap<Option<&'a str>, Vec<usize>>,
+}
+
+impl<'a> HostMatches<'a> {
+    /// The matches whose path may overlap with that of `other`, in order.
+    pub(super) fn near(&self, other: &ServedMatch<'a>) -> Vec<&ServedMatch<'a>> {
+        let Some(path) = other.path() else {
+            return self.all.iter().collect();
+        };
+        let mut positions: BTreeSet<usize> = BTreeSet::new();
+        let above = path.match_indices('/').map(|(end, _)| path.get(..end));
+        for wider in above.chain([Some(path), None]) {
+            positions.extend(self.by_path.get(&wider).into_iter().flatten());
+        }
+        let below = format!("{path}/");
+        let by_path: &BTreeMap<Option<&str>, Vec<usize>> = &self.by_path;
+        for (narrower, of_path) in by_path.range(Some(below.as_str())..) {
+            if !narrower.is_some_and(|narrower| narrower.starts_with(&below)) {
+                break;
+            }
+            positions.extend(of_path);
+        }
+        positions
+            .into_iter()
+            .filter_map(|position| self.all.get(position))
+            .collect()
+    }
 }
 
 /// An HTTP listener, with the order of its routes.
@@ -88,10 +124,15 @@ impl<'a> ServedMatches<'a> {
             listeners.insert(&listener.core.name, RankedListener::new(listener));
         }
 
+        let mut declared: BTreeMap<&str, &ListenerContext> = BTreeMap::new();
+        let gateways = output.translation.fleets.values().flat_map(|fleet| &fleet.gateways);
+        for listener in gateways.flat_map(|gateway| &gateway.listeners) {
+            declared.entry(&listener.ir_name).or_insert(listener);
+        }
         let mut matches = Self::default();
         for (id, route) in &output.translation.routes {
             for parent in &route.parents {
-                matches.add_parent(output, &listeners, id, route, parent);
+                matches.add_parent(&declared, &listeners, id, route, parent);
             }
         }
         matches
@@ -100,7 +141,7 @@ impl<'a> ServedMatches<'a> {
     /// Adds the matches of `route` at each ready listener of `parent` that it is attached to.
     fn add_parent(
         &mut self,
-        output: &'a PipelineOutput,
+        declared: &BTreeMap<&str, &'a ListenerContext>,
         http_listeners: &BTreeMap<&str, RankedListener<'a>>,
         id: &'a RouteId,
         route: &'a RouteFragment,
@@ -115,9 +156,6 @@ impl<'a> ServedMatches<'a> {
         else {
             return;
         };
-        let Some(gateway_context) = output.translation.gateway(gateway) else {
-            return;
-        };
 
         for decision in listeners {
             let ListenerOutcome::Attached {
@@ -129,7 +167,7 @@ impl<'a> ServedMatches<'a> {
             else {
                 continue;
             };
-            let Some(listener) = gateway_context.listener(&decision.ir_name) else {
+            let Some(&listener) = declared.get(&*decision.ir_name) else {
                 continue;
             };
             let ranked = http_listeners.get(&*decision.ir_name);
@@ -166,11 +204,18 @@ impl<'a> ServedMatches<'a> {
     fn add(&mut self, served: ServedMatch<'a>) {
         // Only the first of two equal matches of a Route gets requests.
         if self.same_as(&served).is_none() {
-            self.by_route.entry(served.id).or_default().push(served);
-            self.by_address
-                .entry(served.address(served.hostname))
+            let of_route = self.by_route.entry(served.id).or_default();
+            let key = (served.id, served.hostname, served.path());
+            self.by_path.entry(key).or_default().push(of_route.len());
+            of_route.push(served);
+
+            let of_host = self.by_address.entry(served.address(served.hostname)).or_default();
+            of_host
+                .by_path
+                .entry(served.path())
                 .or_default()
-                .push(served);
+                .push(of_host.all.len());
+            of_host.all.push(served);
         }
     }
 
@@ -185,15 +230,15 @@ impl<'a> ServedMatches<'a> {
 
     /// The match of the same Route for the same requests as `other`.
     pub(super) fn same_as(&self, other: &ServedMatch<'a>) -> Option<&ServedMatch<'a>> {
-        self.by_route
-            .get(other.id)?
-            .iter()
-            .find(|served| served.has_requests_of(other))
+        let of_route = self.by_route.get(other.id)?;
+        let positions = self.by_path.get(&(other.id, other.hostname, other.path()))?;
+        let mut with_path = positions.iter().filter_map(|position| of_route.get(*position));
+        with_path.find(|served| served.has_requests_of(other))
     }
 
     /// The matches that get requests for the port and hostname of `other`. Envoy selects the most specific hostname,
     /// and tries no wider one if none of its matches fits.
-    pub(super) fn for_host_of(&self, other: &ServedMatch<'a>) -> &[ServedMatch<'a>] {
+    pub(super) fn for_host_of(&self, other: &ServedMatch<'a>) -> Option<&HostMatches<'a>> {
         let mut hostnames = vec![other.hostname.to_owned()];
         let mut rest = other.hostname;
         while let Some((_, domain)) = rest.split_once('.') {
@@ -201,21 +246,26 @@ impl<'a> ServedMatches<'a> {
             rest = domain;
         }
         hostnames.push("*".to_owned());
-        let found = hostnames
+        hostnames
             .iter()
-            .find_map(|hostname| self.by_address.get(&other.address(hostname)));
-        found.map(Vec::as_slice).unwrap_or_default()
+            .find_map(|hostname| self.by_address.get(&other.address(hostname)))
     }
 }
 
 impl<'a> ServedMatch<'a> {
-    fn address(&self, hostname: &str) -> Address<'a> {
+    pub(super) fn address(&self, hostname: &str) -> Address<'a> {
         Address {
             fleet: self.fleet,
             port: self.decision.port,
             is_udp: self.listener.listener.protocol == ProtocolType::Udp,
             hostname: hostname.to_owned(),
         }
+    }
+
+    /// Its exact path or prefix, without trailing slashes; `None` if it may match any path.
+    fn path(&self) -> Option<&'a str> {
+        let path = self.http()?.path_match.as_ref()?;
+        Some(path.exact.as_deref().or(path.prefix.as_deref())?.trim_end_matches('/'))
     }
 
     /// Whether both are for the same hostname, port and conditions.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_findings::catalogue::{FOREIGN_CLASS, LOSES_AUTHENTICATION};
 use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{Finding, Severity};
+use gateway_findings::report::{Finding, ReportedObject, Severity};
 use gateway_reports::diagnose;
 use gateway_reports::facts::suppression::is_suppressed_on;
 use gateway_reports::facts::{ExplainContext, evidence_scope};
@@ -53,13 +53,17 @@ pub fn compare_findings(
             );
         }
     }
+    let mut of_changes: BTreeMap<(ReportedObject, String), Vec<PreviewFinding>> = BTreeMap::new();
     for finding in requests
         .iter()
         .filter_map(lost_authentication)
         .chain(drains::findings(current, proposed))
     {
         let of_change = preview_finding(proposed, finding, FindingState::New);
-        if !compared.contains(&of_change) {
+        let identity = (of_change.finding.object.clone(), of_change.finding.cause.clone());
+        let known = of_changes.entry(identity).or_default();
+        if !known.contains(&of_change) {
+            known.push(of_change.clone());
             compared.push(of_change);
         }
     }

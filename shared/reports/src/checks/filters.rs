@@ -1,5 +1,7 @@
 //! Filters and policies that a direct response, a redirect or a later filter of the rule keeps from taking effect.
 
+use std::rc::Rc;
+
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawKind::BackendTrafficPolicy;
 use gateway_findings::catalogue::UNREACHABLE_SETTING;
@@ -81,7 +83,7 @@ pub(super) fn rate_limit(rule: &ServedRule<'_>) -> Option<Problem> {
 
 /// Whether any rule of the same Route as `rule` has backends.
 fn has_rule_with_backends(rule: &ServedRule<'_>) -> bool {
-    let manifest = rule.context.route_manifest(rule.route.kind, &rule.route.key);
+    let manifest = rule.context.shared_route_manifest(rule.route.kind, &rule.route.key);
     let rules = items_at(&manifest, "spec.rules");
     rules.iter().any(|written| !items_at(written, "backendRefs").is_empty())
 }
@@ -149,12 +151,14 @@ fn route_filter_has(rule: &ServedRule<'_>, filter: &Value, field: &str) -> bool 
 }
 
 /// The key and manifest of the HTTPRouteFilter that `filter` refers to, if it refers to one.
-pub(super) fn route_filter(rule: &ServedRule<'_>, filter: &Value) -> Option<(ObjectKey, Value)> {
+pub(super) fn route_filter(rule: &ServedRule<'_>, filter: &Value) -> Option<(ObjectKey, Rc<Value>)> {
     let reference = filter.get("extensionRef")?;
     if reference.get("kind")?.as_str()? != FILTER_KIND {
         return None;
     }
     let key = ObjectKey::new(&rule.route.key.namespace, reference.get("name")?.as_str()?);
-    let manifest = rule.context.outcome.resources.get(FILTER_KIND, &key)?.manifest().ok()?;
+    let stored = rule.context.outcome.resources.get(FILTER_KIND, &key)?;
+    // Each match of each Route that refers to it needs the manifest. A decoded object can always be encoded.
+    let manifest = rule.context.memo.get(&key, || stored.manifest().unwrap_or_default());
     Some((key, manifest))
 }

@@ -38,7 +38,7 @@ pub(crate) fn route_problems(
     let ParentOutcome::Ours { gateway, ir_key, .. } = &parent.outcome else {
         return Vec::new();
     };
-    let Some(gateway) = context.outcome.translation.gateway(gateway) else {
+    let Some(gateway) = context.gateway(gateway) else {
         return Vec::new();
     };
 

@@ -1,6 +1,6 @@
 //! Path matches: which route takes a path, and values that look like patterns and aren't.
 
-use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use gateway_api::raw_object::RawKind;
@@ -13,11 +13,12 @@ use gateway_ir::route::string_match::has_path_prefix;
 use serde_json::Value;
 
 use crate::facts::{ExplainContext, list_items};
+use crate::indexes::host_routes::{RoutesByHost, first_of, routes_by_host};
 use crate::traffic::rule::{ServedRule, Setting};
 
 /// The route that takes a request without special headers.
-pub(super) enum PathLookup<'f> {
-    Route(&'f HttpRoute),
+pub(super) enum PathLookup {
+    Route(Arc<HttpRoute>),
     None,
     /// It depends on more than the path.
     Unknown,
@@ -59,57 +60,34 @@ fn oidc_path_problem(setting: Setting, cause: String) -> Problem {
         .fix(OIDC_PATH_NOT_MATCHED.fix)
 }
 
-/// The HTTP listener `ir_name` in the IR of the fleet `ir_key`.
-pub(super) fn http_listener<'f>(context: &ExplainContext<'f>, ir_key: &str, ir_name: &str) -> Option<&'f HttpListener> {
-    let xds = context.outcome.translation.xds.get(ir_key)?;
-    xds.http.iter().find(|listener| listener.core.name == ir_name)
-}
-
-/// The routes with `hostname` at the listener `ir_name`, in order of precedence.
-pub(super) fn routes_of_host<'f>(
-    context: &ExplainContext<'f>,
-    ir_key: &str,
-    ir_name: &str,
-    hostname: &str,
-) -> Vec<&'f HttpRoute> {
-    let Some(listener) = http_listener(context, ir_key, ir_name) else {
-        return Vec::new();
-    };
-    let mut cache = context.routes_by_host.borrow_mut();
-    let indexes_by_host = cache
-        .entry(ir_name.to_owned())
-        .or_insert_with(|| route_indexes_by_host(listener));
-    let Some(indexes) = indexes_by_host.get(hostname) else {
-        return Vec::new();
-    };
-    let routes = indexes.iter().filter_map(|index| listener.routes.get(*index));
-    routes.map(|route| &**route).collect()
-}
-
-fn route_indexes_by_host(listener: &HttpListener) -> BTreeMap<Arc<str>, Vec<usize>> {
-    let mut by_host: BTreeMap<Arc<str>, Vec<usize>> = BTreeMap::new();
-    for (index, route) in listener.routes.iter().enumerate() {
-        by_host.entry(Arc::clone(&route.hostname)).or_default().push(index);
-    }
-    by_host
+/// All routes of `listener`, by hostname. Their label is empty.
+pub(super) fn all_routes(context: &ExplainContext<'_>, listener: &HttpListener) -> Rc<RoutesByHost> {
+    let index = || routes_by_host(listener, |_| Some(String::new()));
+    context.memo.get(listener.core.name.as_str(), index)
 }
 
 /// The route for `path` among those with `hostname` at the listener `ir_name`.
-pub(super) fn route_for_path<'f>(
-    context: &ExplainContext<'f>,
+pub(super) fn route_for_path(
+    context: &ExplainContext<'_>,
     ir_key: &str,
     ir_name: &str,
     hostname: &str,
     path: &str,
-) -> PathLookup<'f> {
-    for route in routes_of_host(context, ir_key, ir_name, hostname) {
-        match matches_path(route, path) {
-            Some(false) => {}
-            Some(true) if !has_conditions(route) => return PathLookup::Route(route),
-            Some(true) | None => return PathLookup::Unknown,
-        }
+) -> PathLookup {
+    let Some(listener) = context.http_listener(ir_key, ir_name) else {
+        return PathLookup::None;
+    };
+    let by_host = all_routes(context, listener);
+    let Some(routes) = by_host.get(hostname) else {
+        return PathLookup::None;
+    };
+    let mut groups = routes.groups_for("", path);
+    groups.push(routes.patterns(""));
+    match first_of(&groups).map(|first| &first.route) {
+        Some(route) if literal_path(route).is_some() && !has_conditions(route) => PathLookup::Route(Arc::clone(route)),
+        Some(_) => PathLookup::Unknown,
+        None => PathLookup::None,
     }
-    PathLookup::None
 }
 
 /// The exact path or the prefix that `route` matches: `/` if it matches every path, and `None` for a regular expression.

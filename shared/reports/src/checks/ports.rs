@@ -1,6 +1,9 @@
 //! A listener's socket: the settings that apply to its whole port, and the addresses that policies and backends get
 //! from it.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawKind::{BackendTrafficPolicy, ClientTrafficPolicy};
@@ -15,10 +18,10 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::xds::Xds;
 use gateway_translate::decision::{ListenerDecision, ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::fleets::fleet::GatewayContext;
+use gateway_translate::parent::Parent;
 use gateway_translate::status::places::PolicyAncestors;
 use serde_json::{Value, json};
 
-use super::paths::http_listener;
 use crate::facts::{ExplainContext, value_at};
 use crate::subjects::effective_policies;
 use crate::traffic::rule::ServedRule;
@@ -36,22 +39,22 @@ const FIELDS: [&[&str]; 5] = [
 ];
 
 /// The socket that one listener asks for.
-struct Socket<'x> {
-    ir_name: &'x str,
+struct Socket {
+    ir_name: String,
     port: u32,
     /// The values of the settings, in the order of [`FIELDS`].
     settings: [Value; 5],
 }
 
 /// The socket of each HTTP and TCP listener.
-fn sockets(xds: &Xds) -> Vec<Socket<'_>> {
+fn sockets(xds: &Xds) -> Vec<Socket> {
     // The two types of listeners have the same fields.
     macro_rules! socket {
         ($listener:expr) => {{
             let connection = $listener.connection.as_ref();
             let tcp_timeouts = $listener.timeout.as_ref().and_then(|timeouts| timeouts.tcp.as_ref());
             Socket {
-                ir_name: &$listener.core.name,
+                ir_name: $listener.core.name.clone(),
                 port: $listener.core.port,
                 settings: [
                     json!($listener.proxy_protocol),
@@ -66,6 +69,29 @@ fn sockets(xds: &Xds) -> Vec<Socket<'_>> {
     let http = xds.http.iter().map(|listener| socket!(listener));
     let tcp = xds.tcp.iter().map(|listener| socket!(listener));
     http.chain(tcp).collect()
+}
+
+/// For each listener that shares its port with one that has another value for the setting at `setting_index` of
+/// [`FIELDS`]: the first such one. Both are IR names.
+fn differing_listeners(xds: &Xds, setting_index: usize) -> BTreeMap<String, String> {
+    let mut by_port: BTreeMap<u32, Vec<Socket>> = BTreeMap::new();
+    for socket in sockets(xds) {
+        by_port.entry(socket.port).or_default().push(socket);
+    }
+
+    let mut differing = BTreeMap::new();
+    for on_port in by_port.values() {
+        let Some(first) = on_port.first() else { continue };
+        let differs = |socket: &Socket| socket.settings.get(setting_index) != first.settings.get(setting_index);
+        let Some(first_different) = on_port.iter().find(|socket| differs(socket)) else {
+            continue;
+        };
+        for socket in on_port {
+            let other = if differs(socket) { first } else { first_different };
+            differing.insert(socket.ir_name.clone(), other.ir_name.clone());
+        }
+    }
+    differing
 }
 
 /// A problem for each socket setting of `policy` that another listener on the same port doesn't share.
@@ -100,30 +126,26 @@ pub(super) fn conflicting_socket_settings(
 
 /// The port and IR name of a listener that shares its port with a listener of `ancestor`, but has another value for
 /// the setting at `setting_index` of [`FIELDS`].
-fn conflicting_listener<'c>(
-    context: &ExplainContext<'c>,
+fn conflicting_listener(
+    context: &ExplainContext<'_>,
     ancestor: &ParentReference,
     setting_index: usize,
-) -> Option<(i32, &'c str)> {
+) -> Option<(i32, String)> {
     let key = ObjectKey::new(ancestor.namespace.as_deref().unwrap_or_default(), &ancestor.name);
     let gateway = gateway_of(context, &key)?;
-    let sockets = sockets(context.outcome.translation.xds.get(&gateway.ir_key)?);
+    let xds = context.outcome.translation.xds.get(&gateway.ir_key)?;
+    let setting = (Arc::clone(&gateway.ir_key), setting_index);
+    let differing = context.memo.get(&setting, || differing_listeners(xds, setting_index));
 
-    for listener in &gateway.listeners {
+    let of_gateway = context.listeners_of(gateway, &Parent::gateway(key.clone()));
+    let of_set = context.listeners_of(gateway, &Parent::listener_set(key));
+    for listener in of_gateway.iter().chain(of_set) {
         let is_in_section = ancestor
             .section_name
             .as_ref()
             .is_none_or(|name| *name == listener.listener.name);
-        if listener.parent.key != key || !is_in_section {
-            continue;
-        }
-        let Some(socket) = sockets.iter().find(|socket| socket.ir_name == &*listener.ir_name) else {
-            continue;
-        };
-        for other in &sockets {
-            if other.port == socket.port && other.settings.get(setting_index) != socket.settings.get(setting_index) {
-                return Some((listener.listener.port, other.ir_name));
-            }
+        if is_in_section && let Some(other) = differing.get(&*listener.ir_name) {
+            return Some((listener.listener.port, other.clone()));
         }
     }
     None
@@ -131,12 +153,11 @@ fn conflicting_listener<'c>(
 
 /// The Gateway `key`, or else the Gateway of the ListenerSet `key`.
 fn gateway_of<'c>(context: &ExplainContext<'c>, key: &ObjectKey) -> Option<&'c GatewayContext> {
-    let outcome = context.outcome;
-    if let Some(gateway) = outcome.translation.gateway(key) {
+    if let Some(gateway) = context.gateway(key) {
         return Some(gateway);
     }
-    let gateway_key = outcome.resources.listener_sets().get(key)?.gateway()?;
-    let gateway = outcome.translation.gateway(&gateway_key)?;
+    let gateway_key = context.outcome.resources.listener_sets().get(key)?.gateway()?;
+    let gateway = context.gateway(&gateway_key)?;
     Some(gateway)
 }
 
@@ -149,21 +170,18 @@ pub(super) fn container_port(
     let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
         return Vec::new();
     };
-    let Some(xds) = context.outcome.translation.xds.get(ir_key) else {
-        return Vec::new();
-    };
 
     let mut problems = Vec::new();
     for rule in ServedRule::at_parent(context, route, parent) {
         if rule.ir.destination.is_some()
-            && let Some(ports) = port_mapping(xds, rule.listener)
+            && let Some(ports) = port_mapping(context, ir_key, rule.listener)
         {
             add_container_port_problems(&rule, ports, &mut problems);
         }
     }
     for (listener, served) in parent.layer4_routes() {
         if matches!(served, Layer4Route::Tcp(tcp) if tcp.proxy_protocol.is_some())
-            && let Some(ports) = port_mapping(xds, listener)
+            && let Some(ports) = port_mapping(context, ir_key, listener)
             && let Some(policy) = policy_with_proxy_protocol(context, route)
         {
             push_if_new(
@@ -218,11 +236,13 @@ impl PortMapping {
 }
 
 /// The ports of `listener`, if the local port of its connections isn't the listener's port.
-fn port_mapping(xds: &Xds, listener: &ListenerDecision) -> Option<PortMapping> {
-    let http = xds.http.iter().map(|http| (&http.core, &http.proxy_protocol));
-    let tcp = xds.tcp.iter().map(|tcp| (&tcp.core, &tcp.proxy_protocol));
-    let (core, proxy_protocol) = http.chain(tcp).find(|(core, _)| *core.name == *listener.ir_name)?;
-
+fn port_mapping(context: &ExplainContext<'_>, ir_key: &str, listener: &ListenerDecision) -> Option<PortMapping> {
+    let (core, proxy_protocol) = if let Some(http) = context.http_listener(ir_key, &listener.ir_name) {
+        (&http.core, &http.proxy_protocol)
+    } else {
+        let tcp = context.tcp_listener(ir_key, &listener.ir_name)?;
+        (&tcp.core, &tcp.proxy_protocol)
+    };
     // A load balancer's PROXY header replaces the local port.
     let requires_proxy_header = proxy_protocol.as_ref().is_some_and(|settings| !settings.optional);
     if requires_proxy_header || i64::from(core.port) == i64::from(listener.port) {
@@ -248,7 +268,7 @@ fn policy_with_proxy_protocol(context: &ExplainContext<'_>, route: &RouteFragmen
 /// The problem for a rule that depends on the client address, on a listener that lets every client name its own.
 pub(super) fn chosen_client_address(rule: &ServedRule<'_>, ir_key: &str) -> Option<Problem> {
     let protection = protection_by_address(rule.ir)?;
-    let listener = http_listener(rule.context, ir_key, &rule.listener.ir_name)?;
+    let listener = rule.context.http_listener(ir_key, &rule.listener.ir_name)?;
     let SpoofableAddress { path, why, fix } = spoofable_address(listener)?;
     let setting = rule.setting(ClientTrafficPolicy, path)?;
     let cause = format!(

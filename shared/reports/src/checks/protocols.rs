@@ -1,5 +1,9 @@
 //! Settings that break a protocol that the configuration asks for: gRPC, WebSockets, other upgrades, and trailers.
 
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::sync::Arc;
+
 use gateway_api::envoy_extension_policy::ext_proc::ExtProcBodyProcessingMode;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::raw_object::RawKind::{BackendTrafficPolicy, ClientTrafficPolicy, EnvoyExtensionPolicy};
@@ -10,7 +14,7 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::traffic::TrafficFeatures;
 use gateway_ir::xds::Xds;
 
-use super::paths::{forwards, http_listener};
+use super::paths::forwards;
 use crate::traffic::rule::ServedRule;
 
 const LIMIT_ONLY: &str = "set `requestBuffer.mode: LimitOnly` for this Route";
@@ -23,12 +27,12 @@ pub(super) fn problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
     let Some(xds) = rule.context.outcome.translation.xds.get(ir_key) else {
         return Vec::new();
     };
-    let Some(listener) = http_listener(rule.context, ir_key, &rule.listener.ir_name) else {
+    let Some(listener) = rule.context.http_listener(ir_key, &rule.listener.ir_name) else {
         return Vec::new();
     };
 
     let mut problems = Vec::new();
-    problems.extend(grpc_over_http1(rule, xds, listener));
+    problems.extend(grpc_over_http1(rule, ir_key, xds, listener));
     if let Some(traffic) = rule.ir.traffic.as_deref() {
         match refused_websockets(rule, traffic) {
             Some(problem) => problems.push(problem),
@@ -63,7 +67,7 @@ fn has_websocket_backend(rule: &ServedRule<'_>) -> bool {
 }
 
 /// gRPC needs HTTP/2, so the converted requests of HTTP/1 clients fail in a cluster that uses the client's version.
-fn grpc_over_http1(rule: &ServedRule<'_>, xds: &Xds, listener: &HttpListener) -> Option<Problem> {
+fn grpc_over_http1(rule: &ServedRule<'_>, ir_key: &str, xds: &Xds, listener: &HttpListener) -> Option<Problem> {
     let has_grpc_web = listener
         .grpc
         .as_ref()
@@ -73,7 +77,7 @@ fn grpc_over_http1(rule: &ServedRule<'_>, xds: &Xds, listener: &HttpListener) ->
     if !converts_to_grpc || offers_only_http2(listener) {
         return None;
     }
-    if !has_backend(rule, DestinationSetting::speaks_http2) || !uses_client_protocol(rule, xds) {
+    if !has_backend(rule, DestinationSetting::speaks_http2) || !uses_client_protocol(rule, ir_key, xds) {
         return None;
     }
 
@@ -98,17 +102,20 @@ fn offers_only_http2(listener: &HttpListener) -> bool {
 }
 
 /// Whether the rule's own cluster, or one that it shares, uses the HTTP version of the client.
-fn uses_client_protocol(rule: &ServedRule<'_>, xds: &Xds) -> bool {
+fn uses_client_protocol(rule: &ServedRule<'_>, ir_key: &str, xds: &Xds) -> bool {
     if rule.ir.follows_client_protocol() {
         return true;
     }
     let Some(destination) = &rule.ir.destination else {
         return false;
     };
-    destination.backend_cluster_refs.iter().any(|reference| {
-        let mut shared = xds.backend_clusters.iter();
-        shared.any(|cluster| cluster.name == reference.name && cluster.use_client_protocol == Some(true))
-    })
+    let following: Rc<BTreeSet<Arc<str>>> = rule.context.memo.get(ir_key, || {
+        let shared = xds.backend_clusters.iter();
+        let following = shared.filter(|cluster| cluster.use_client_protocol == Some(true));
+        following.map(|cluster| Arc::clone(&cluster.name)).collect()
+    });
+    let mut references = destination.backend_cluster_refs.iter();
+    references.any(|reference| following.contains(&reference.name))
 }
 
 /// A backend has a WebSocket application protocol, and the route doesn't allow that upgrade.
@@ -207,7 +214,7 @@ fn processed_upgrades(rule: &ServedRule<'_>, ir_key: &str) -> Option<Problem> {
         .as_ref()
         .is_some_and(|traffic| !traffic.http_upgrade.is_empty());
     let expects_upgrades = lists_upgrades || has_websocket_backend(rule);
-    if !is_streamed || !expects_upgrades || rule.context.outcome.envoy_version(ir_key) > EnvoyVersion::OLDEST {
+    if !is_streamed || !expects_upgrades || rule.context.envoy_version(ir_key) > EnvoyVersion::OLDEST {
         return None;
     }
 

@@ -1,7 +1,9 @@
 //! Redirects that lead back to themselves, or to where nothing responds.
 
+use std::collections::BTreeMap;
+
 use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
-use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::kubernetes::metadata::Object as _;
 use gateway_findings::catalogue::USELESS_REDIRECT;
 use gateway_findings::fix::{Fix, candidates};
 use gateway_findings::problem::Problem;
@@ -21,6 +23,23 @@ fn scheme_of(listener: &ListenerContext) -> &'static str {
     }
 }
 
+/// The positions of the first two HTTP or HTTPS listeners of `gateway` with each port and scheme. One of the two isn't
+/// the listener of a request.
+fn first_http_listeners(gateway: &GatewayContext) -> Vec<usize> {
+    let mut counts: BTreeMap<(i32, &str), usize> = BTreeMap::new();
+    let mut positions = Vec::new();
+    for (position, listener) in gateway.listeners.iter().enumerate() {
+        if matches!(listener.listener.protocol, ProtocolType::Http | ProtocolType::Https) {
+            let count = counts.entry((listener.listener.port, scheme_of(listener))).or_default();
+            *count += 1;
+            if *count <= 2 {
+                positions.push(position);
+            }
+        }
+    }
+    positions
+}
+
 /// The problem for the redirect of `rule`, if it stays on the same host and can't work.
 pub(super) fn problem(rule: &ServedRule<'_>, gateway: &GatewayContext) -> Option<Problem> {
     let redirect = rule.ir.redirect.as_deref()?;
@@ -38,7 +57,7 @@ pub(super) fn problem(rule: &ServedRule<'_>, gateway: &GatewayContext) -> Option
         return None;
     }
     let filter = redirect_filter(rule)?;
-    let listener = gateway.listener(&rule.listener.ir_name)?;
+    let listener = rule.context.listener(gateway, &rule.listener.ir_name)?;
 
     let default_port = match scheme.as_deref() {
         Some("https") => 443,
@@ -130,9 +149,14 @@ impl RedirectCheck<'_, '_> {
 
         let port_field = format!("{}.port", self.filter.field);
         let mut port_fixes = Vec::new();
-        for other in &self.gateway.listeners {
-            let is_http = matches!(other.listener.protocol, ProtocolType::Http | ProtocolType::Https);
-            if is_http && scheme_of(other) == scheme && other.ir_name != self.listener.ir_name {
+        let gateway = self.gateway;
+        let positions = self
+            .rule
+            .context
+            .memo
+            .get(&gateway.gateway.key(), || first_http_listeners(gateway));
+        for other in positions.iter().filter_map(|position| gateway.listeners.get(*position)) {
+            if scheme_of(other) == scheme && other.ir_name != self.listener.ir_name {
                 port_fixes.push(Fix::set(&self.rule.subject(), &port_field, other.listener.port));
             }
         }
@@ -150,19 +174,35 @@ impl RedirectCheck<'_, '_> {
 
     /// Whether any listener serves `target`. Another Gateway may serve the same host there.
     fn is_served(&self, target: ClientTarget<'_>) -> bool {
+        let memo = &self.rule.context.memo;
         let resources = &self.rule.context.outcome.resources;
-        let serves = |gateway: &ObjectKey, listener: &Listener| {
-            (listener.protocol != ProtocolType::Http) == target.is_secure
-                && listener.port == target.listener_port(resources, gateway)
+        let fits = |listener: &Listener, port: i32| {
+            (listener.protocol != ProtocolType::Http) == target.is_secure && listener.port == port
         };
-        for gateway in resources.gateways().iter() {
-            let key = gateway.key();
-            if gateway.spec.listeners.iter().any(|listener| serves(&key, listener)) {
-                return true;
-            }
+        // The host only matters at the Gateways of other controllers.
+        let has_adopted = memo.once(|| {
+            resources
+                .gateways()
+                .iter()
+                .any(|gateway| is_adopted(resources, &gateway.key()))
+        });
+        let host = if *has_adopted { target.host } else { "" };
+        let is_served_by_a_gateway = memo.get(&(target.port, target.is_secure, host.to_owned()), || {
+            resources.gateways().iter().any(|gateway| {
+                let port = target.listener_port(resources, &gateway.key());
+                gateway.spec.listeners.iter().any(|listener| fits(listener, port))
+            })
+        });
+        if *is_served_by_a_gateway {
+            return true;
         }
+
         let own = self.gateway.gateway.key();
-        self.gateway.listeners.iter().any(|other| serves(&own, &other.listener))
+        let port = target.listener_port(resources, &own);
+        *memo.get(&(own, port, target.is_secure), || {
+            let mut on_port = self.rule.context.listeners_on_port(self.gateway, port);
+            on_port.any(|other| fits(&other.listener, port))
+        })
     }
 
     /// The problem for a redirect that leads back to its own rule, or to a path without a route.

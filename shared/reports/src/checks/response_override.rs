@@ -1,15 +1,22 @@
 //! Redirects of a `responseOverride` that Envoy can't follow. It follows them itself, with the routes of the request's
 //! connection, as a GET request with the headers that its filters left.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::sync::Arc;
+
 use gateway_api::raw_object::RawKind::BackendTrafficPolicy;
 use gateway_findings::catalogue::USELESS_REDIRECT;
 use gateway_findings::problem::Problem;
+use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::route::redirect::Redirect;
 use gateway_ir::security::api_key_auth::{ApiKeyAuth, ExtractFrom};
 use gateway_ir::security::oidc::Oidc;
 
-use super::paths::{has_conditions, http_listener, matches_path, matching_domains, routes_of_host};
+use super::paths::{all_routes, has_conditions, matches_path, matching_domains};
+use crate::facts::ExplainContext;
+use crate::indexes::host_routes::RankedRoute;
 use crate::traffic::rule::ServedRule;
 
 /// A problem for each redirect in the rule's `responseOverride` that Envoy can't follow.
@@ -79,8 +86,11 @@ fn problem(rule: &ServedRule<'_>, ir_key: &str, index: usize, redirect: &Redirec
     let path = path_and_query.and_then(|path| path.split('?').next());
     let has_query = path != path_and_query;
 
-    let routes = routes_of_target(rule, ir_key, hostname.unwrap_or(&rule.ir.hostname))?;
-    let obstacle = find_obstacle(rule.ir, routes, path, has_query)?;
+    let targets = routes_of_target(rule, ir_key, hostname.unwrap_or(&rule.ir.hostname), path)?;
+    let obstacle = match &*targets {
+        Ok(routes) => missing_credentials(rule.ir, routes, has_query)?,
+        Err(obstacle) => *obstacle,
+    };
     let field = format!("spec.responseOverride[{index}].redirect");
     let setting = rule.setting(BackendTrafficPolicy, &field)?;
 
@@ -101,25 +111,18 @@ fn problem(rule: &ServedRule<'_>, ir_key: &str, index: usize, redirect: &Redirec
     ))
 }
 
-/// What keeps a request that passed `origin` from being served by one of `routes`. `path` is the redirect's path, if it
-/// sets one.
-fn find_obstacle(
-    origin: &HttpRoute,
-    mut routes: Vec<&HttpRoute>,
-    path: Option<&str>,
-    has_query: bool,
-) -> Option<Obstacle> {
-    if let Some(path) = path {
-        routes.retain(|route| matches_path(route, path) != Some(false));
-    }
+/// The routes that may get a redirected request, in order of precedence, or why there is none.
+type Targets = Result<Vec<Arc<HttpRoute>>, Obstacle>;
+
+/// Those of `routes` that a GET request may reach. They may match `path`, which is the redirect's path if it sets one.
+fn reachable(mut routes: Vec<Arc<HttpRoute>>, path: Option<&str>) -> Targets {
     if routes.is_empty() {
-        return Some(Obstacle::NoRoute);
+        return Err(Obstacle::NoRoute);
     }
     routes.retain(|route| takes_get(route));
     if routes.is_empty() {
-        return Some(Obstacle::NoRouteForGet);
+        return Err(Obstacle::NoRouteForGet);
     }
-
     // The request never gets past the first route that certainly matches it.
     if let Some(path) = path
         && let Some(last) = routes
@@ -128,6 +131,11 @@ fn find_obstacle(
     {
         routes.truncate(last + 1);
     }
+    Ok(routes)
+}
+
+/// What a request that passed `origin` lacks for all of `routes`.
+fn missing_credentials(origin: &HttpRoute, routes: &[Arc<HttpRoute>], has_query: bool) -> Option<Obstacle> {
     // The redirect's own query may supply an API key.
     if !has_query && routes.iter().all(|target| needs_removed_key(origin, target)) {
         return Some(Obstacle::ApiKeyRemoved);
@@ -178,25 +186,79 @@ fn reads_all_names_of(origin: &ApiKeyAuth, target: &ApiKeyAuth, names: fn(&Extra
     target.extract_from.iter().flat_map(names).all(is_read_by_origin)
 }
 
-/// The routes that Envoy searches for `host`, in order of precedence.
-fn routes_of_target<'f>(rule: &ServedRule<'f>, ir_key: &str, host: &str) -> Option<Vec<&'f HttpRoute>> {
-    let xds = rule.context.outcome.translation.xds.get(ir_key)?;
-    let entered = http_listener(rule.context, ir_key, &rule.listener.ir_name)?;
-
+/// The routes that may get a request for `host` and `path`, which Envoy redirects at the listener of `rule`.
+fn routes_of_target(rule: &ServedRule<'_>, ir_key: &str, host: &str, path: Option<&str>) -> Option<Rc<Targets>> {
+    let context = rule.context;
+    let entered = context.http_listener(ir_key, &rule.listener.ir_name)?;
     // Envoy only searches the most specific virtual host.
     for domain in matching_domains(host) {
-        let mut routes = Vec::new();
-        for listener in &xds.http {
-            // The plain HTTP listeners of a port share their routes.
-            let shares_routes =
-                entered.tls.is_none() && listener.tls.is_none() && listener.core.port == entered.core.port;
-            if shares_routes || listener.core.name == entered.core.name {
-                routes.extend(routes_of_host(rule.context, ir_key, &listener.core.name, &domain));
+        let listeners = listeners_with_host(context, ir_key, entered, &domain);
+        let Some(first) = listeners.first() else { continue };
+        let target = (first.core.name.clone(), domain.clone(), path.map(str::to_owned));
+        return Some(context.memo.get(&target, || {
+            let routes = listeners
+                .iter()
+                .flat_map(|listener| routes_for(context, listener, &domain, path));
+            reachable(routes.collect(), path)
+        }));
+    }
+    Some(Rc::new(Err(Obstacle::NoRoute)))
+}
+
+/// The listeners that have routes for `domain`, of those whose routes Envoy searches at the listener `entered`.
+fn listeners_with_host<'c>(
+    context: &ExplainContext<'c>,
+    ir_key: &str,
+    entered: &'c HttpListener,
+    domain: &str,
+) -> Vec<&'c HttpListener> {
+    if entered.tls.is_some() {
+        let has_routes = all_routes(context, entered).contains_key(domain);
+        return if has_routes { vec![entered] } else { Vec::new() };
+    }
+
+    // The plain HTTP listeners of a port share their routes.
+    let Some(xds) = context.outcome.translation.xds.get(ir_key) else {
+        return Vec::new();
+    };
+    let by_host = context.memo.get(ir_key, || {
+        let mut by_host: BTreeMap<(u32, Arc<str>), BTreeSet<usize>> = BTreeMap::new();
+        for (position, listener) in xds
+            .http
+            .iter()
+            .enumerate()
+            .filter(|(_, listener)| listener.tls.is_none())
+        {
+            for route in listener.routes.iter() {
+                let host = (listener.core.port, Arc::clone(&route.hostname));
+                by_host.entry(host).or_default().insert(position);
             }
         }
-        if !routes.is_empty() {
-            return Some(routes);
-        }
-    }
-    Some(Vec::new())
+        by_host
+    });
+    let positions = by_host
+        .get(&(entered.core.port, Arc::from(domain)))
+        .into_iter()
+        .flatten();
+    positions.filter_map(|position| xds.http.get(*position)).collect()
+}
+
+/// The routes of `listener` for `domain` that may match `path`, in order of precedence.
+fn routes_for(
+    context: &ExplainContext<'_>,
+    listener: &HttpListener,
+    domain: &str,
+    path: Option<&str>,
+) -> Vec<Arc<HttpRoute>> {
+    let by_host = all_routes(context, listener);
+    let Some(of_host) = by_host.get(domain) else {
+        return Vec::new();
+    };
+    let groups = match path {
+        Some(path) => [of_host.groups_for("", path), vec![of_host.patterns("")]].concat(),
+        None => vec![of_host.all()],
+    };
+    let mut routes: Vec<&RankedRoute> = groups.into_iter().flatten().collect();
+    routes.sort_by_key(|ranked| ranked.rank);
+    routes.into_iter().map(|ranked| Arc::clone(&ranked.route)).collect()
 }

@@ -1,5 +1,8 @@
 //! SecurityPolicies that no client can satisfy: references that lead nowhere, and credentials that can't be sent.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawKind::SecurityPolicy;
 use gateway_findings::catalogue::{
@@ -10,11 +13,12 @@ use gateway_findings::fix::{self, Fix, candidates};
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
+use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::SecurityFeatures;
 use serde_json::{Value, json};
 
-use super::paths::{PathLookup, literal_path, route_for_path, routes_of_host};
+use super::paths::{PathLookup, literal_path, route_for_path};
 use crate::facts::list_items;
 use crate::traffic::rule::{ServedRule, Setting};
 
@@ -96,7 +100,7 @@ fn unrouted_oidc_callback(rule: &ServedRule<'_>, ir_key: &str, security: &Securi
     let has_oidc = |route: &HttpRoute| route.security.as_ref().is_some_and(|security| security.oidc.is_some());
     let flaw = match route_for_path(rule.context, ir_key, &rule.listener.ir_name, host, path) {
         PathLookup::None => "no route matches",
-        PathLookup::Route(route) if route.redirect.is_none() && !has_oidc(route) => {
+        PathLookup::Route(route) if route.redirect.is_none() && !has_oidc(&route) => {
             "a route without this policy matches"
         }
         PathLookup::Route(_) | PathLookup::Unknown => return None,
@@ -156,8 +160,12 @@ fn unrouted_preflight(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFe
     security.cors.as_ref()?;
     let method_match = rule.ir.header_matches.iter().find(|header| header.name == ":method")?;
     let method = method_match.exact.as_deref()?;
-    let routes = routes_of_host(rule.context, ir_key, &rule.listener.ir_name, &rule.ir.hostname);
-    if routes.iter().any(|route| answers_preflight_for(route, rule.ir)) {
+    let listener = rule.context.http_listener(ir_key, &rule.listener.ir_name)?;
+    let by_host = rule
+        .context
+        .memo
+        .get(listener.core.name.as_str(), || preflight_paths(listener));
+    if by_host.get(&rule.ir.hostname).is_some_and(|paths| paths.cover(rule.ir)) {
         return None;
     }
 
@@ -176,23 +184,45 @@ fn unrouted_preflight(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFe
     Some(problem)
 }
 
-/// Whether `route` has CORS and matches the preflight requests for the path of `called`.
-fn answers_preflight_for(route: &HttpRoute, called: &HttpRoute) -> bool {
+/// The paths of the routes of one hostname that have CORS and match preflight requests.
+#[derive(Default)]
+struct PreflightPaths {
+    /// The path matches, as JSON.
+    matches: BTreeSet<String>,
+    prefixes: BTreeSet<String>,
+}
+
+impl PreflightPaths {
+    /// Whether one of the routes matches the preflight requests for the path of `called`.
+    fn cover(&self, called: &HttpRoute) -> bool {
+        let path = literal_path(called).unwrap_or("/");
+        let mut starts = (0..=path.len()).filter_map(|length| path.get(..length));
+        starts.any(|start| self.prefixes.contains(start))
+            || self.matches.contains(&json!(called.path_match).to_string())
+    }
+}
+
+fn preflight_paths(listener: &HttpListener) -> BTreeMap<Arc<str>, PreflightPaths> {
+    let mut by_host: BTreeMap<Arc<str>, PreflightPaths> = BTreeMap::new();
+    for route in listener.routes.iter().filter(|route| answers_preflights(route)) {
+        let paths = by_host.entry(Arc::clone(&route.hostname)).or_default();
+        paths.matches.insert(json!(route.path_match).to_string());
+        paths.prefixes.extend(match &route.path_match {
+            Some(path) => path.prefix.clone(),
+            None => Some("/".to_owned()),
+        });
+    }
+    by_host
+}
+
+/// Whether `route` has CORS and matches the preflight requests for its path.
+fn answers_preflights(route: &HttpRoute) -> bool {
     let matches_options = route
         .header_matches
         .iter()
         .all(|header| header.name == ":method" && header.exact.as_deref() == Some("OPTIONS"));
-
-    let called_path = literal_path(called).unwrap_or("/");
-    let prefix = match &route.path_match {
-        Some(path) => path.prefix.as_deref(),
-        None => Some("/"),
-    };
-    let covers_path =
-        route.path_match == called.path_match || prefix.is_some_and(|prefix| called_path.starts_with(prefix));
-
     let has_cors = route.cors.is_some() || route.security.as_ref().is_some_and(|security| security.cors.is_some());
-    matches_options && covers_path && has_cors
+    matches_options && has_cors
 }
 
 /// The fix that adds a match for OPTIONS beside each of a rule's `matches` for `method`.

@@ -78,7 +78,7 @@ fn fails_requirement(
     match kind.names().1 {
         "TCPRoute" | "TLSRoute" | "UDPRoute" => requirement == TargetRequirement::Http,
         "Gateway" => {
-            let Some(gateway) = context.outcome.translation.gateway(&ObjectKey::new(namespace, name)) else {
+            let Some(gateway) = context.gateway(&ObjectKey::new(namespace, name)) else {
                 return false;
             };
             let is_targeted = |listener: &&ListenerContext| {
@@ -86,8 +86,8 @@ fn fails_requirement(
                     .as_deref()
                     .is_none_or(|section| *section == *listener.listener.name)
             };
-            let targeted: Vec<&ListenerContext> = gateway.listeners.iter().filter(is_targeted).collect();
-            !targeted.is_empty() && !targeted.iter().any(|listener| requirement.is_met_by(listener))
+            let mut targeted = gateway.listeners.iter().filter(is_targeted).peekable();
+            targeted.peek().is_some() && !targeted.any(|listener| requirement.is_met_by(listener))
         }
         _ => false,
     }

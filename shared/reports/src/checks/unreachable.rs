@@ -10,7 +10,7 @@ use gateway_findings::words::list;
 use gateway_ir::listener::http::HttpListener;
 
 use super::limits::{self, Amount, Reader, Scope};
-use super::paths::{forwards, http_listener};
+use super::paths::forwards;
 use crate::traffic::rule::{ServedRule, Setting};
 
 /// When a setting conflicts with another. A Route may shorten what its Gateway allows, so that is no conflict.
@@ -215,7 +215,7 @@ pub(super) fn problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
     if !forwards(rule.ir) {
         return Vec::new();
     }
-    let Some(listener) = http_listener(rule.context, ir_key, &rule.listener.ir_name) else {
+    let Some(listener) = rule.context.http_listener(ir_key, &rule.listener.ir_name) else {
         return Vec::new();
     };
 

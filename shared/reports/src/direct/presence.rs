@@ -2,6 +2,7 @@
 //! they acknowledged, and their versions are another controller's, so only names are compared.
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use envoy_types::pb::envoy::config::listener::v3::Listener;
 use gateway_evidence::live::{AdminFacts, MaybeKnown, ProxyFacts};
@@ -16,8 +17,10 @@ use prost::Message as _;
 
 use super::detached::{outdated_endpoints, why_unconfirmed};
 use crate::facts::ExplainContext;
-use crate::facts::provenance::{GeneratedResources, Provenance};
+use crate::facts::provenance::GeneratedResources;
 use crate::facts::socket_address::format_address;
+use crate::indexes::memo::address_of;
+use crate::indexes::resource_sets::{ResourceSet, ResourceSets};
 
 /// `admin` under the names of `table`. Controllers differ in which listener of a port names Envoy's listener and its
 /// route configuration. `addresses` is the text of Envoy's `/listeners`: a line `NAME::ADDRESS` for each active one.
@@ -53,7 +56,7 @@ fn port_of(address: &str) -> Option<&str> {
 }
 
 /// The delivery layer for the resources generated from `subject`.
-pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> LayerResult {
+pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &ResourceSets) -> LayerResult {
     let mut check = PresenceCheck {
         context,
         subject,
@@ -91,7 +94,7 @@ struct PresenceCheck<'c, 'f> {
 
 impl PresenceCheck<'_, '_> {
     /// Checks whether a proxy of the fleet `ir_key` has the `generated` resources.
-    fn add_proxy(&mut self, ir_key: &str, proxy: &ProxyFacts, generated: &GeneratedResources) {
+    fn add_proxy(&mut self, ir_key: &str, proxy: &ProxyFacts, generated: &ResourceSet) {
         let admin = match &proxy.admin {
             Some(MaybeKnown::Is(admin)) => admin,
             Some(MaybeKnown::Unknown(why)) => {
@@ -102,15 +105,21 @@ impl PresenceCheck<'_, '_> {
         };
         self.responding_proxies += 1;
 
-        let missing = missing_at_proxy(admin, generated);
+        let context = self.context;
+        let missing = generated.memo.get(&address_of(admin), || {
+            list(missing_at_proxy(context, admin, generated), "and")
+        });
         if !missing.is_empty() {
-            let cause = format!("Envoy doesn't have {}", list(missing, "and"));
+            let cause = format!("Envoy doesn't have {missing}");
             let problem = NOT_AT_PROXY.problem(self.subject.clone(), cause);
             self.problems
                 .push(problem.fact("proxy", &proxy.node).fix(NOT_AT_PROXY.fix));
         }
-        let is_replaced = |name: &&String| !admin.has_cluster(name) && has_cluster_of_same_rule(admin, name);
-        if let Some(name) = generated.clusters.iter().find(is_replaced) {
+        let is_replaced = |name: &&String| !admin.has_cluster(name) && has_cluster_of_same_rule(context, admin, name);
+        let replaced = generated.memo.get(&address_of(admin), || {
+            generated.clusters.iter().find(is_replaced).cloned()
+        });
+        if let Some(name) = &*replaced {
             self.why_unknown = Some(format!(
                 "the controller generates other clusters for the rule than {name}"
             ));
@@ -147,7 +156,7 @@ impl PresenceCheck<'_, '_> {
 }
 
 /// What a proxy lacks of `generated`. A cluster isn't listed if the proxy has another one of the same rule.
-fn missing_at_proxy(admin: &AdminFacts, generated: &GeneratedResources) -> Vec<String> {
+fn missing_at_proxy(context: &ExplainContext<'_>, admin: &AdminFacts, generated: &GeneratedResources) -> Vec<String> {
     let GeneratedResources {
         listeners,
         routes,
@@ -171,7 +180,7 @@ fn missing_at_proxy(admin: &AdminFacts, generated: &GeneratedResources) -> Vec<S
         }
     }
     for name in clusters {
-        if !admin.has_cluster(name) && !has_cluster_of_same_rule(admin, name) {
+        if !admin.has_cluster(name) && !has_cluster_of_same_rule(context, admin, name) {
             missing.push(format!("cluster {name}"));
         }
     }
@@ -179,9 +188,17 @@ fn missing_at_proxy(admin: &AdminFacts, generated: &GeneratedResources) -> Vec<S
 }
 
 /// Whether the proxy may serve the rule of `cluster` with another cluster: one of that rule, or a shared one.
-fn has_cluster_of_same_rule(admin: &AdminFacts, cluster: &str) -> bool {
-    let rule = RuleId::prefix(cluster);
+fn has_cluster_of_same_rule(context: &ExplainContext<'_>, admin: &AdminFacts, cluster: &str) -> bool {
+    let rules: Rc<BTreeSet<String>> = context.memo.get(&address_of(admin), || {
+        admin
+            .endpoints
+            .keys()
+            .map(|other| RuleId::prefix(other).to_owned())
+            .collect()
+    });
+    let has_shared_cluster = context.memo.get(&address_of(admin), || {
+        admin.endpoints.keys().any(|other| BackendCluster::is_name(other))
+    });
     let may_share = RuleId::route(cluster).is_some_and(|route| route.kind.is_http());
-    let mut others = admin.endpoints.keys();
-    others.any(|other| RuleId::prefix(other) == rule || (may_share && BackendCluster::is_name(other)))
+    rules.contains(RuleId::prefix(cluster)) || (may_share && *has_shared_cluster)
 }

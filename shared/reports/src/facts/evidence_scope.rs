@@ -13,8 +13,9 @@ use gateway_translate::engine::assembly::RouteId;
 use gateway_xds::rate_limit_service::CLUSTER;
 
 use super::ExplainContext;
-use super::provenance::{clusters, configures_global_rate_limit, fleets_of, has_global_rate_limit, only_cluster};
+use super::provenance::{clusters, configures_global_rate_limit, has_global_rate_limit, only_cluster};
 use crate::filter::Filter;
+use crate::indexes::resource_sets::fleets_of;
 use crate::resolve;
 use crate::traffic::services;
 
@@ -88,15 +89,13 @@ fn add_fleet(scope: &mut EvidenceScope, ir_key: &Arc<str>, clusters: ClusterSele
 }
 
 fn add_class(scope: &mut EvidenceScope, context: &ExplainContext<'_>, key: &ObjectKey) {
-    for fleet in context.outcome.translation.fleets.values() {
-        if fleet.class == key.name {
-            add_fleet(scope, &fleet.ir_key, ClusterSelection::All);
-        }
+    for ir_key in context.fleets_of_class(&key.name) {
+        add_fleet(scope, &ir_key, ClusterSelection::All);
     }
 }
 
 fn add_gateway(scope: &mut EvidenceScope, context: &ExplainContext<'_>, key: &ObjectKey) {
-    if let Some(gateway) = context.outcome.translation.gateway(key) {
+    if let Some(gateway) = context.gateway(key) {
         add_fleet(scope, &gateway.ir_key, ClusterSelection::All);
     }
 }

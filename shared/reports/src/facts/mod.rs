@@ -26,6 +26,7 @@ use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, manifest};
 use gateway_api::raw_object::{RawObject, split_extension_key};
+use gateway_evidence::certificate::in_pem;
 use gateway_evidence::live::{AdminFacts, FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, ProxyFacts};
 use gateway_evidence::requests::{RuleId, WINDOW_SECONDS};
 use gateway_findings::fix::pointer;
@@ -49,8 +50,7 @@ use self::usage::Usage;
 use self::visibility::VisibleObjects;
 use crate::direct::reading::{ClusterRead, ObjectId};
 use crate::foreign::owners::OtherControllers;
-
-type RoutesByHost = BTreeMap<Arc<str>, Vec<usize>>;
+use crate::indexes::memo::Memo;
 
 /// The inputs that answers are built from.
 pub struct ExplainContext<'a> {
@@ -82,10 +82,12 @@ pub struct ExplainContext<'a> {
     pub(crate) events_by_route: OnceCell<BTreeMap<Option<RouteId>, Vec<usize>>>,
     /// The problems of each policy that depend on the rules it applies to. Computed on first use.
     pub(crate) policy_problems: OnceCell<BTreeMap<ReportedObject, Vec<Problem>>>,
-    /// By listener: the indexes of its routes for each hostname. Filled on first use.
-    pub(crate) routes_by_host: RefCell<BTreeMap<String, RoutesByHost>>,
+    /// The indexes and partial answers that many objects share. Filled on first use.
+    pub(crate) memo: Memo,
     /// By proxy: what blocks its start, and the fix. Filled on first use.
     pub(crate) blocked_starts: RefCell<BTreeMap<String, (String, &'static str)>>,
+    /// The manifest of the Route that was checked last. The checks of its matches follow each other.
+    last_manifest: RefCell<Option<(RouteId, Rc<Value>)>>,
     /// The IR key of each proxy that can't use filter slots, and why.
     pub(crate) proxies_without_slots: Vec<(Arc<str>, &'static str)>,
     /// Set when the answer is no longer wanted.
@@ -121,8 +123,9 @@ impl<'a> ExplainContext<'a> {
             policy_services: OnceCell::new(),
             events_by_route: OnceCell::new(),
             policy_problems: OnceCell::new(),
-            routes_by_host: RefCell::new(BTreeMap::new()),
+            memo: Memo::new(),
             blocked_starts: RefCell::new(BTreeMap::new()),
+            last_manifest: RefCell::new(None),
             proxies_without_slots: Vec::new(),
             cancellation: None,
             visible: VisibleObjects::Everything,
@@ -147,6 +150,7 @@ impl<'a> ExplainContext<'a> {
     #[doc(hidden)]
     #[must_use]
     pub fn with_stand_ins(mut self, stand_ins: &[AnyObject]) -> Self {
+        self.memo = Memo::new();
         for object in stand_ins {
             if let AnyObject::Gateway(gateway) = object {
                 self.assumed.insert((ObjectKind::Gateway, gateway.key()));
@@ -195,13 +199,19 @@ impl<'a> ExplainContext<'a> {
     /// Whether the answer is no longer wanted.
     #[doc(hidden)]
     pub fn is_cancelled(&self) -> bool {
-        self.cancellation.as_ref().is_some_and(|flag| flag.load(Ordering::Relaxed))
+        self.cancellation
+            .as_ref()
+            .is_some_and(|flag| flag.load(Ordering::Relaxed))
     }
 
     /// Restricts suggestions to the objects that `visible` allows.
     #[must_use]
     pub fn with_visibility(self, visible: VisibleObjects) -> Self {
-        Self { visible, ..self }
+        Self {
+            visible,
+            memo: Memo::new(),
+            ..self
+        }
     }
 
     /// The shared clusters of each fleet that has any, by IR key.
@@ -281,18 +291,6 @@ impl<'a> ExplainContext<'a> {
         }
     }
 
-    /// The names of the objects of `kind` in `namespace` that suggestions may name.
-    pub(crate) fn names_in(&self, kind: &str, namespace: &str) -> Vec<String> {
-        let Some(known) = ObjectKind::named(kind) else {
-            return Vec::new();
-        };
-        let keys = self.visible(
-            known.names().plural,
-            self.outcome.resources.keys_in(kind, namespace).into_iter(),
-        );
-        keys.iter().map(|key| key.name.to_string()).collect()
-    }
-
     /// The message for when there is no object of `kind` that suggestions may name.
     pub(crate) fn no_object_message(&self, kind: &str) -> String {
         let is_all_listed = self
@@ -341,6 +339,20 @@ impl<'a> ExplainContext<'a> {
         route.and_then(|route| route.manifest().ok()).unwrap_or(Value::Null)
     }
 
+    /// Like [`Self::route_manifest`], for a caller that needs it once for each match of the Route.
+    pub(crate) fn shared_route_manifest(&self, kind: RouteKind, key: &ObjectKey) -> Rc<Value> {
+        let mut last = self.last_manifest.borrow_mut();
+        if let Some((id, manifest)) = last.as_ref()
+            && id.kind == kind
+            && id.key == *key
+        {
+            return Rc::clone(manifest);
+        }
+        let manifest = Rc::new(self.route_manifest(kind, key));
+        *last = Some((RouteId { kind, key: key.clone() }, Rc::clone(&manifest)));
+        manifest
+    }
+
     /// The Secrets that `listener` names, each with its certificate chain if that can be read.
     pub(crate) fn certificates_of(
         &self,
@@ -353,6 +365,14 @@ impl<'a> ExplainContext<'a> {
             let key = ObjectKey::new(namespace, &reference.name);
             let chain = secrets.get(&key).and_then(|secret| secret.value("tls.crt"));
             (key, chain)
+        })
+    }
+
+    /// The names of the first certificate in the Secret `key`; `None` if it can't be read.
+    pub(crate) fn certificate_names(&self, key: &ObjectKey) -> Rc<Option<Vec<String>>> {
+        self.memo.get(key, || {
+            let chain = self.outcome.resources.secrets().get(key)?.value("tls.crt")?;
+            Some(in_pem(chain).into_iter().next()?.names)
         })
     }
 
@@ -401,7 +421,7 @@ impl<'a> ExplainContext<'a> {
     }
 
     /// The proxies of one fleet, if they are known.
-    fn known_proxies(&self, ir_key: &str) -> Option<&'a [ProxyFacts]> {
+    pub(crate) fn known_proxies(&self, ir_key: &str) -> Option<&'a [ProxyFacts]> {
         match &self.fleet(ir_key).ok()?.proxies {
             MaybeKnown::Is(proxies) => Some(proxies),
             MaybeKnown::Unknown(_) => None,

@@ -119,16 +119,4 @@ impl Sources {
         let is_nameless = |fault: &&Remark| fault.object.as_ref().is_none_or(|object| object == kind);
         self.faults.iter().filter(is_nameless).collect()
     }
-
-    /// The object's first unknown field, at `within` or below, that has an obvious correction.
-    pub(crate) fn unknown_field(&self, kind: &str, key: &ObjectKey, within: &str) -> Option<&Remark> {
-        self.warnings.iter().find(|warning| {
-            let has_correction = warning.instead.as_ref().is_some_and(|instead| !instead.value.is_null());
-            let is_within = warning
-                .field()
-                .strip_prefix(within)
-                .is_some_and(|rest| rest.starts_with('.'));
-            has_correction && is_within && warning.is_about(kind, key)
-        })
-    }
 }

@@ -1,25 +1,19 @@
 //! Maps names between objects, the IR and Envoy resources.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 
-use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
-use gateway_api::gateway_api::gateway_class::GatewayClass;
-use gateway_api::gateway_api::references::ParentReference;
-use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{RawKind, RawObject};
-use gateway_evidence::live::MaybeKnown;
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{GeneratedNames, ReportedObject};
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::route::http::HttpRoute;
 use gateway_translate::decision::{Layer4Route, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment};
-use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_translate::routes::rules::rule_of;
-use gateway_translate::status::places::PolicyAncestors;
-use gateway_translate::status::policies::deciding_fleets;
-use gateway_xds::table::{ResourceType, XdsResources};
-use gateway_xds::{EMPTY_CLUSTER, LOG_CLUSTER, rate_limit_service, without_hashes};
+use gateway_xds::table::ResourceType;
+use gateway_xds::without_hashes;
 
 use super::ExplainContext;
 use super::index::XdsIndex;
@@ -86,102 +80,6 @@ pub(crate) fn of_route(context: &ExplainContext<'_>, parents: &[&ParentDecision]
     provenance
 }
 
-/// Everything in the snapshots of `fleets`.
-pub(crate) fn of_fleets<'k>(
-    context: &ExplainContext<'_>,
-    fleets: impl IntoIterator<Item = &'k Arc<str>>,
-) -> Provenance {
-    let mut provenance = listeners_and_routes_of(context, fleets);
-    for (ir_key, generated) in &mut provenance {
-        if let Ok(table) = context.table(ir_key) {
-            generated.clusters = names(table, ResourceType::Cluster);
-        }
-        // This cluster is meant to have no endpoints.
-        generated.clusters.remove(EMPTY_CLUSTER);
-        // No client's request depends on this one.
-        generated.clusters.remove(LOG_CLUSTER);
-        // The rate limit service's cluster is checked separately.
-        generated.counted = generated.clusters.remove(rate_limit_service::CLUSTER);
-
-        // Another controller has other clusters of its own. Those of Routes are judged with their Routes.
-        if context.cluster_read().is_some() {
-            for proxy in context.known_proxies(ir_key).unwrap_or_default() {
-                if let Some(MaybeKnown::Is(admin)) = &proxy.admin {
-                    generated.clusters.retain(|name| admin.has_cluster(name));
-                }
-            }
-        }
-    }
-    provenance
-}
-
-/// The listeners and route configurations in the snapshots of `fleets`, without clusters.
-pub(crate) fn listeners_and_routes_of<'k>(
-    context: &ExplainContext<'_>,
-    fleets: impl IntoIterator<Item = &'k Arc<str>>,
-) -> Provenance {
-    let mut provenance = Provenance::new();
-    for ir_key in fleets {
-        let mut generated = GeneratedResources::default();
-        if let Ok(table) = context.table(ir_key) {
-            generated.listeners = names(table, ResourceType::Listener);
-            generated.route_configurations = names(table, ResourceType::Route);
-        }
-        provenance.insert(Arc::clone(ir_key), generated);
-    }
-    provenance
-}
-
-fn names(table: &XdsResources, kind: ResourceType) -> BTreeSet<String> {
-    table
-        .of(kind)
-        .iter()
-        .map(|resource| resource.name.to_string())
-        .collect()
-}
-
-/// The fleets that a policy affects.
-pub(crate) fn fleets_of(context: &ExplainContext<'_>, policy: &RawObject) -> BTreeSet<Arc<str>> {
-    listeners_on_target_ports(context, policy).into_keys().collect()
-}
-
-/// The listeners and route configurations that a policy affects, without clusters.
-pub(crate) fn of_policy(context: &ExplainContext<'_>, policy: &RawObject) -> Provenance {
-    let affected = listeners_on_target_ports(context, policy);
-    let mut provenance = listeners_and_routes_of(context, affected.keys());
-    for (ir_key, generated) in &mut provenance {
-        generated.counted = configures_global_rate_limit(policy);
-        if let Some(AffectedListeners::Named(listeners)) = affected.get(ir_key) {
-            generated.keep_ports_of(listeners);
-        }
-    }
-    provenance
-}
-
-/// The listeners and route configurations on the port of `listener`, without clusters.
-pub(crate) fn of_listener(
-    context: &ExplainContext<'_>,
-    gateway: &GatewayContext,
-    listener: &ListenerContext,
-) -> Provenance {
-    let on_same_port = listeners_on_ports(gateway, &[listener.listener.port]);
-    let mut provenance = listeners_and_routes_of(context, [&gateway.ir_key]);
-    for generated in provenance.values_mut() {
-        generated.keep_ports_of(&on_same_port);
-    }
-    provenance
-}
-
-/// The IR names of the listeners of `gateway` that are on one of `ports`.
-fn listeners_on_ports(gateway: &GatewayContext, ports: &[i32]) -> BTreeSet<Arc<str>> {
-    gateway
-        .listeners
-        .iter()
-        .filter(|listener| ports.contains(&listener.listener.port))
-        .map(|listener| Arc::clone(&listener.ir_name))
-        .collect()
-}
-
 /// The clusters that one rule of a Route sends to, plus those of the external services it requires.
 pub(crate) fn of_rule(route: &RouteFragment, rule: usize) -> Provenance {
     let mut provenance = Provenance::new();
@@ -210,98 +108,6 @@ pub(crate) fn routes_of(parent: &ParentDecision, rule: usize) -> impl Iterator<I
         .attachments()
         .flat_map(|(_, _, routes)| routes)
         .filter(move |route| rule_of(&route.name) == Some(rule))
-}
-
-/// The listeners of one fleet that a policy affects.
-enum AffectedListeners {
-    /// Every listener, for example because the policy targets a GatewayClass.
-    All,
-    /// The listeners with these IR names.
-    Named(BTreeSet<Arc<str>>),
-}
-
-/// The affected listeners, by the fleet's IR key.
-type AffectedFleets = BTreeMap<Arc<str>, AffectedListeners>;
-
-/// The listeners that share a port with a policy's targets.
-fn listeners_on_target_ports(context: &ExplainContext<'_>, policy: &RawObject) -> AffectedFleets {
-    let resources = &context.outcome.resources;
-    let translation = &context.outcome.translation;
-    let mut affected = AffectedFleets::new();
-
-    let ancestors = PolicyAncestors { resources, translation }.of(policy);
-    for ancestor in &ancestors {
-        if ancestor.kind.as_deref() == Some(GatewayClass::KIND) {
-            for fleet in translation
-                .fleets
-                .values()
-                .filter(|fleet| *fleet.class == *ancestor.name)
-            {
-                affected.insert(Arc::clone(&fleet.ir_key), AffectedListeners::All);
-            }
-        } else if let Some((gateway, ports)) = ports_of_ancestor(context, ancestor) {
-            add_listeners(&mut affected, &gateway.ir_key, listeners_on_ports(gateway, &ports));
-        }
-    }
-
-    // The ancestor may be the policy or EnvoyProxy that calls the backend.
-    if policy.id.kind == RawKind::BackendTlsPolicy {
-        for ir_key in deciding_fleets(translation, policy) {
-            affected.entry(ir_key).or_insert(AffectedListeners::All);
-        }
-    }
-
-    if policy.id.kind == RawKind::Extension {
-        let uses = context.extension_uses(policy);
-        for reference in uses.references {
-            add_listeners(&mut affected, &reference.ir_key, [reference.listener]);
-        }
-        for reference in uses.listeners {
-            add_listeners(&mut affected, &reference.ir_key, [reference.listener]);
-        }
-    }
-    affected
-}
-
-/// Adds the listeners with these IR `names` to those of the fleet `ir_key`.
-fn add_listeners(affected: &mut AffectedFleets, ir_key: &Arc<str>, names: impl IntoIterator<Item = Arc<str>>) {
-    let listeners = affected
-        .entry(Arc::clone(ir_key))
-        .or_insert(AffectedListeners::Named(BTreeSet::new()));
-    if let AffectedListeners::Named(known) = listeners {
-        known.extend(names);
-    }
-}
-
-/// The Gateway behind `ancestor`, which is a Gateway or a ListenerSet, and the ports of the listeners that it selects.
-fn ports_of_ancestor<'c>(
-    context: &ExplainContext<'c>,
-    ancestor: &ParentReference,
-) -> Option<(&'c GatewayContext, Vec<i32>)> {
-    let outcome = context.outcome;
-    let key = ObjectKey::new(ancestor.namespace.as_deref().unwrap_or_default(), &ancestor.name);
-    let listener_set = if ancestor.kind.as_deref() == Some(ListenerSet::KIND) {
-        outcome.resources.listener_sets().get(&key)
-    } else {
-        None
-    };
-    let gateway = match listener_set {
-        Some(set) => outcome.translation.gateway(&set.gateway()?)?,
-        None => outcome.translation.gateway(&key)?,
-    };
-
-    let mut ports = Vec::new();
-    for listener in &gateway.listeners {
-        let is_in_parent = listener_set.is_none() || listener.parent.key == key;
-        let is_in_section = ancestor
-            .section_name
-            .as_ref()
-            .is_none_or(|section| listener.listener.name == *section);
-        if is_in_parent && is_in_section {
-            ports.push(listener.listener.port);
-        }
-    }
-    Some((gateway, ports))
 }
 
 impl GeneratedResources {
@@ -376,21 +182,6 @@ impl GeneratedResources {
         }
     }
 
-    /// Keeps only the listeners and route configurations on the ports of these IR listeners.
-    fn keep_ports_of(&mut self, listeners: &BTreeSet<Arc<str>>) {
-        // A port's resources are named after one of its listeners.
-        let is_on_port = |name: &String| {
-            let name = without_hashes(name);
-            listeners.contains(name) || name.strip_suffix("-quic").is_some_and(|name| listeners.contains(name))
-        };
-        for names in [&mut self.listeners, &mut self.route_configurations] {
-            // Names in the V2 naming scheme don't identify the listener, so keep them all.
-            if names.iter().any(is_on_port) {
-                names.retain(is_on_port);
-            }
-        }
-    }
-
     /// Every resource, by type and name, in the order that summaries list them.
     pub(crate) fn resources(&self) -> impl Iterator<Item = (ResourceType, &str)> {
         let Self {
@@ -414,14 +205,21 @@ impl GeneratedResources {
     pub(crate) fn contains(&self, kind: ResourceType, name: &str) -> bool {
         match kind {
             ResourceType::Listener => self.listeners.contains(name),
-            ResourceType::Route => self
-                .route_configurations
-                .iter()
-                .any(|own| without_hashes(own) == without_hashes(name)),
+            ResourceType::Route => with_any_hash(&self.route_configurations, without_hashes(name))
+                .next()
+                .is_some(),
             ResourceType::Cluster | ResourceType::Endpoints => self.clusters.contains(name),
             ResourceType::Secret | ResourceType::Runtime => false,
         }
     }
+}
+
+/// Those of `names` that are `plain`, with or without hashes.
+pub(crate) fn with_any_hash<'n>(names: &'n BTreeSet<String>, plain: &'n str) -> impl Iterator<Item = &'n String> {
+    names
+        .range::<str, _>((Bound::Included(plain), Bound::Unbounded))
+        .take_while(move |name| name.starts_with(plain))
+        .filter(move |name| without_hashes(name) == plain)
 }
 
 /// The destinations of an IR route: its own, and those of its mirrors and ExternalAuth filters.

@@ -1,6 +1,6 @@
 //! Problems from an object's source file: parse errors, unknown fields, and whether an older version is still in use.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{PolicyTarget, RawObject};
@@ -32,7 +32,7 @@ pub(crate) fn with_file_problems(
         && attachment.name == LayerName::Attachment
     {
         add_field_warnings(context, subject, attachment);
-        let faults = file_fault_problems(context.sources, subject);
+        let faults = file_fault_problems(context, subject);
         if !faults.is_empty() {
             mark_edit_as_ignored(subject, attachment, faults);
         }
@@ -44,8 +44,8 @@ pub(crate) fn with_file_problems(
 fn add_field_warnings(context: &ExplainContext<'_>, subject: &ReportedObject, attachment: &mut LayerResult) {
     let key = subject.object_key();
     let policy = context.outcome.resources.raw_objects().get(&subject.kind, &key);
-    for warning in &context.sources.warnings {
-        if warning.path.is_empty() || !warning.is_about(&subject.kind, &key) {
+    for warning in context.warnings_about(&subject.kind, &key) {
+        if warning.path.is_empty() {
             continue;
         }
         // A policy's invalid fields are already reported where the policy is evaluated.
@@ -77,23 +77,33 @@ fn add_field_warning(subject: &ReportedObject, warning: &Remark, problems: &mut 
 }
 
 /// The problems for what keeps the latest version of `subject` from being read.
-fn file_fault_problems(sources: &Sources, subject: &ReportedObject) -> Vec<Problem> {
+fn file_fault_problems(context: &ExplainContext<'_>, subject: &ReportedObject) -> Vec<Problem> {
+    let sources = context.sources;
     let key = subject.object_key();
-    let is_kept = sources.kept.contains(&(subject.kind.clone(), key.clone()));
-
-    let mut problems = Vec::new();
-    for fault in sources.faults_of(&subject.kind, &key) {
-        if is_kept || fault.is_about(&subject.kind, &key) {
-            problems.push(broken_file_problem(fault, subject));
-        }
-    }
-    if is_kept {
+    let mut faults = context.faults_about(&subject.kind, &key);
+    if sources.kept.contains(&(subject.kind.clone(), key.clone())) {
+        faults = sources.faults_of(&subject.kind, &key);
         // The object may still be in the file, with an unknown kind or version.
-        for warning in sources.warnings.iter().filter(|warning| warning.ignores_object(&key)) {
-            problems.push(broken_file_problem(warning, subject));
-        }
+        faults.extend(sources.warnings.iter().filter(|warning| warning.ignores_object(&key)));
     }
-    problems
+    faults
+        .into_iter()
+        .map(|fault| broken_file_problem(fault, subject))
+        .collect()
+}
+
+/// The first unknown field of `subject`, at `within` or below, that has an obvious correction.
+pub(crate) fn unknown_field<'c>(
+    context: &ExplainContext<'c>,
+    subject: &ReportedObject,
+    within: &str,
+) -> Option<&'c Remark> {
+    let warnings = context.warnings_about(&subject.kind, &subject.object_key());
+    warnings.into_iter().find(|warning| {
+        let has_correction = warning.instead.as_ref().is_some_and(|instead| !instead.value.is_null());
+        let rest = warning.field().strip_prefix(within);
+        has_correction && rest.is_some_and(|rest| rest.starts_with('.'))
+    })
 }
 
 /// Breaks the `attachment` layer with `faults`. Its summary describes the previous version, so it becomes evidence.
@@ -116,10 +126,8 @@ fn mark_edit_as_ignored(subject: &ReportedObject, attachment: &mut LayerResult, 
 
 /// The fixes for the field at `path` of `subject`, if its file shows what was intended.
 pub(crate) fn suggested_fixes(context: &ExplainContext<'_>, subject: &ReportedObject, path: &str) -> Option<Vec<Fix>> {
-    let key = subject.object_key();
-    let warning = context.sources.warnings.iter().find(|warning| {
-        warning.instead.is_some() && warning.field() == path && warning.is_about(&subject.kind, &key)
-    })?;
+    let mut warnings = context.warnings_about(&subject.kind, &subject.object_key()).into_iter();
+    let warning = warnings.find(|warning| warning.instead.is_some() && warning.field() == path)?;
     Some(remark_problem(catalogue::FIELD_NOT_READ, warning, subject).fix)
 }
 
@@ -151,7 +159,7 @@ pub(crate) fn with_dependency_file_problems(
 fn add_dependency_faults(context: &ExplainContext<'_>, kind: &str, key: &ObjectKey, attachment: &mut LayerResult) {
     let has_previous_version = context.outcome.resources.get(kind, key).is_some();
     let dependency = context.subject(kind, key);
-    for fault in context.sources.faults.iter().filter(|fault| fault.is_about(kind, key)) {
+    for fault in context.faults_about(kind, key) {
         let mut problem = broken_file_problem(fault, &dependency);
         if has_previous_version {
             let still_served = format!("the previous version of {dependency} is still served");
@@ -169,31 +177,36 @@ fn add_dependency_faults(context: &ExplainContext<'_>, kind: &str, key: &ObjectK
 
 /// The policies in files with faults that are attached to one of `objects`.
 fn faulty_policies_on(context: &ExplainContext<'_>, objects: &[&KindAndKey]) -> BTreeSet<KindAndKey> {
-    let mut found = BTreeSet::new();
-    for policy in context.outcome.resources.raw_objects().iter() {
-        let kind = policy.id.kind.names().kind;
-        let is_faulty = context
-            .sources
-            .faults
-            .iter()
-            .any(|fault| fault.is_about(kind, &policy.id.key));
-        if is_faulty && objects.iter().any(|object| targets_by_name(policy, object)) {
-            found.insert((kind.to_owned(), policy.id.key.clone()));
-        }
-    }
-    found
+    let by_target = context.memo.once(|| {
+        policies_by_named_target(context, |policy| {
+            !context
+                .faults_about(policy.id.kind.names().kind, &policy.id.key)
+                .is_empty()
+        })
+    });
+    let policies = objects.iter().filter_map(|object| by_target.get(*object));
+    policies.flatten().cloned().collect()
 }
 
-/// Whether `policy` names `object` as a target. Selectors are ignored.
-pub(crate) fn targets_by_name(policy: &RawObject, object: &KindAndKey) -> bool {
-    let (object_kind, key) = object;
-    if key.namespace != policy.id.key.namespace {
-        return false;
+/// The policies that `is_wanted`, by each object that they name as a target. Selectors are ignored.
+pub(crate) fn policies_by_named_target(
+    context: &ExplainContext<'_>,
+    is_wanted: impl Fn(&RawObject) -> bool,
+) -> BTreeMap<KindAndKey, BTreeSet<KindAndKey>> {
+    let mut by_target: BTreeMap<KindAndKey, BTreeSet<KindAndKey>> = BTreeMap::new();
+    for policy in context.outcome.resources.raw_objects().iter() {
+        if !is_wanted(policy) {
+            continue;
+        }
+        for target in &policy.targets {
+            if let PolicyTarget::Named { kind, name, section: _ } = target {
+                let key = ObjectKey::new(&policy.id.key.namespace, name);
+                let policies = by_target.entry((kind.names().1.to_owned(), key)).or_default();
+                policies.insert((policy.id.kind.names().kind.to_owned(), policy.id.key.clone()));
+            }
+        }
     }
-    policy.targets.iter().any(|target| match target {
-        PolicyTarget::Named { kind, name, section: _ } => kind.names().1 == object_kind && *name == key.name,
-        PolicyTarget::Selected { .. } => false,
-    })
+    by_target
 }
 
 /// The objects (kind and key) that the objects in `pending` refer to, directly or transitively.

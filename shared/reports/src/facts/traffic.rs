@@ -1,6 +1,7 @@
 //! The problems about the traffic of Routes and listeners, kept so that each object that they concern can report them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use gateway_evidence::incidents::TrafficSymptom;
@@ -75,7 +76,7 @@ pub(crate) struct ListenerTraffic {
     /// Their Gateways and ListenerSets.
     pub(crate) parents: Vec<ReportedObject>,
     /// The names that the Envoy listener of their port may have.
-    pub(crate) envoy_names: Vec<String>,
+    pub(crate) envoy_names: Rc<BTreeSet<String>>,
     /// Whether anything has reached a Route.
     pub(crate) reaches_routes: bool,
     pub(crate) distributions: Vec<Distribution>,

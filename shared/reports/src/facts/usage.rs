@@ -17,6 +17,7 @@ use gateway_resources::references::referenced_by_object;
 use gateway_xds::table::{ResourceType, XdsResources};
 
 use super::localities::localities;
+use crate::indexes::memo::Memo;
 
 /// Objects that refer to another one.
 pub type Users = BTreeSet<(ObjectKind, ObjectKey)>;
@@ -42,8 +43,9 @@ pub(super) fn for_kind<'t>(
 ) -> BTreeMap<ObjectKey, Usage> {
     let mut usages: BTreeMap<ObjectKey, Usage> = BTreeMap::new();
     if kind == ObjectKind::ReferenceGrant {
+        let referrers = Memo::new();
         for grant in resources.reference_grants().iter() {
-            usages.entry(grant.key()).or_default().users = permitted_referrers(grant, resources);
+            usages.entry(grant.key()).or_default().users = permitted_referrers(grant, resources, &referrers);
         }
         return usages;
     }
@@ -121,43 +123,64 @@ fn endpoint_owner(object: ReportedObject, used_kind: ObjectKind, resources: &Res
     (object.kind, key)
 }
 
-/// The objects with a reference that `grant` permits.
-fn permitted_referrers(grant: &ReferenceGrant, resources: &Resources) -> Users {
+/// The objects with a reference that `grant` permits. `memo` keeps the references for the next grants.
+fn permitted_referrers(grant: &ReferenceGrant, resources: &Resources, memo: &Memo) -> Users {
     let namespace = grant.key().namespace;
     let mut users = Users::new();
     for from in &grant.spec.from {
         if kind_in_group(&from.group, &from.kind).is_none() {
             continue;
         }
-        for key in resources.keys_in(&from.kind, &from.namespace) {
-            if let Some(object) = resources.get(&from.kind, &key)
-                && grant.spec.to.iter().any(|to| may_refer_to(&object, to, &namespace))
-            {
-                users.insert((object.row(), object.key()));
-            }
+        for to in &grant.spec.to {
+            let id = [&from.kind, &from.namespace, &to.group, &to.kind].map(ToString::to_string);
+            let referrers = memo.get(&id, || Referrers::new(resources, &from.kind, &from.namespace, to));
+            users.extend(referrers.with_selector.iter().cloned());
+            let covered = (Arc::clone(&namespace), to.name.as_deref().map(Arc::from));
+            users.extend(referrers.by_referent.get(&covered).into_iter().flatten().cloned());
         }
     }
     users
 }
 
-/// Whether `object` may refer to an object that the entry `to` of a grant in `namespace` covers.
-fn may_refer_to(object: &AnyObject, to: &ReferenceGrantTo, namespace: &str) -> bool {
-    if let Some(kind) = kind_in_group(&to.group, &to.kind) {
-        for key in referenced_by_object(object, kind) {
-            if *key.namespace == *namespace && to.name.as_deref().is_none_or(|name| *name == *key.name) {
-                return true;
+/// The objects of one kind and namespace that may refer to objects of another kind.
+#[derive(Default)]
+struct Referrers {
+    /// By the namespace and name that they refer to, and also by the namespace alone.
+    by_referent: BTreeMap<(Arc<str>, Option<Arc<str>>), Users>,
+    /// A policy with a label selector may target any object of a kind.
+    with_selector: Users,
+}
+
+impl Referrers {
+    /// The objects of `from_kind` in `from_namespace` that refer to the kind of `to`.
+    fn new(resources: &Resources, from_kind: &str, from_namespace: &str, to: &ReferenceGrantTo) -> Self {
+        let mut referrers = Self::default();
+        for key in resources.keys_in(from_kind, from_namespace) {
+            let Some(object) = resources.get(from_kind, &key) else {
+                continue;
+            };
+            let user = (object.row(), object.key());
+            if let Some(kind) = kind_in_group(&to.group, &to.kind) {
+                for referent in referenced_by_object(&object, kind) {
+                    for name in [Some(Arc::clone(&referent.name)), None] {
+                        let users = referrers.by_referent.entry((Arc::clone(&referent.namespace), name));
+                        users.or_default().insert(user.clone());
+                    }
+                }
+            }
+
+            let selects_kind = |target: &PolicyTarget| match target {
+                PolicyTarget::Selected { kind, .. } => kind.names().1 == to.kind,
+                PolicyTarget::Named { .. } => false,
+            };
+            if let AnyObject::Raw(policy) = &object
+                && policy.targets.iter().any(selects_kind)
+            {
+                referrers.with_selector.insert(user);
             }
         }
+        referrers
     }
-
-    // A policy with a label selector may target any object of a kind.
-    let AnyObject::Raw(policy) = object else {
-        return false;
-    };
-    policy.targets.iter().any(|target| match target {
-        PolicyTarget::Selected { kind, .. } => kind.names().1 == to.kind,
-        PolicyTarget::Named { .. } => false,
-    })
 }
 
 /// The kind with this name, if it is in the API `group`.

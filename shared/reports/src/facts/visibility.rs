@@ -18,9 +18,8 @@ impl VisibleObjects {
         let Self::Only(allowed) = self else {
             return true;
         };
-        allowed.iter().any(|(allowed_resource, allowed_namespace)| {
-            *allowed_resource == resource && allowed_namespace.as_ref().is_none_or(|only| only == namespace)
-        })
+        let allowed: &BTreeSet<(&str, Option<String>)> = allowed;
+        allowed.contains(&(resource, None)) || allowed.contains(&(resource, Some(namespace.to_owned())))
     }
 }
 

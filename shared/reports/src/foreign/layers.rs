@@ -99,10 +99,14 @@ fn blame_listener(
 
 /// The error of the first listener that `parent` attaches to in the adopted translation; `None` if one has no error.
 fn listener_error(context: &ExplainContext<'_>, key: &ObjectKey, parent: &ParentDecision) -> Option<Problem> {
-    let gateway = context.adopted()?.outcome.translation.gateway(key)?;
+    let gateway = context.adopted()?.gateway(key)?;
     let mut errors = Vec::new();
     for decision in parent.listeners().iter().filter(|decision| decision.is_attached()) {
-        let layers = of_listener(context, gateway, gateway.listener(&decision.ir_name)?)?;
+        let layers = of_listener(
+            context,
+            gateway,
+            context.adopted()?.listener(gateway, &decision.ir_name)?,
+        )?;
         errors.extend(layers.into_iter().find(|layer| layer.verdict == Verdict::No)?.problems);
     }
     errors.into_iter().next()

@@ -13,7 +13,7 @@ use gateway_translate::decision::RouteKind;
 use super::settings::{FieldValue, depends_on_configuration, depends_on_envoy_proxy, field_of_object, field_values};
 use crate::direct::reading::ObjectId;
 use crate::facts::ExplainContext;
-use crate::facts::sources::{direct_references, targets_by_name};
+use crate::facts::sources::{direct_references, policies_by_named_target};
 
 /// The look-ups of `problem`, in the answer about `subject` below `gateways`. The nearest come first.
 pub(super) fn of(
@@ -84,7 +84,7 @@ pub(super) fn of(
 /// The class of `gateway`, the EnvoyProxy of that class, and its own.
 pub(crate) fn settings_of(context: &ExplainContext<'_>, gateway: &ObjectKey) -> Vec<ObjectId> {
     let translation = &context.outcome.translation;
-    let Some(gateway) = translation.gateway(gateway) else {
+    let Some(gateway) = context.gateway(gateway) else {
         return Vec::new();
     };
     let class = gateway.gateway.spec.gateway_class_name.as_str();
@@ -172,11 +172,15 @@ fn add_data_behind(
 ) {
     let mut named = direct_references(context, kind.names().kind, &key);
     if [BACKEND_INVALID, POLICY_UNFIT].contains(&problem.code) {
-        let backend = (kind.names().kind.to_owned(), key);
-        for policy in context.outcome.resources.raw_objects().iter() {
-            if policy.id.kind == RawKind::BackendTlsPolicy && targets_by_name(policy, &backend) {
-                named.extend(direct_references(context, policy.id.kind.names().kind, &policy.id.key));
-            }
+        let by_backend = context
+            .memo
+            .once(|| policies_by_named_target(context, |policy| policy.id.kind == RawKind::BackendTlsPolicy));
+        for (policy_kind, policy) in by_backend
+            .get(&(kind.names().kind.to_owned(), key))
+            .into_iter()
+            .flatten()
+        {
+            named.extend(direct_references(context, policy_kind, policy));
         }
     }
     for (kind, key) in named {

@@ -98,12 +98,10 @@ fn needs_backend_api(context: &ExplainContext<'_>, problem: &Problem) -> bool {
 
 /// Whether a Secret refers to an SDS server. Only the Secrets that some object refers to are read.
 fn has_sds_secret(context: &ExplainContext<'_>) -> bool {
-    context
-        .outcome
-        .resources
-        .secrets()
-        .iter()
-        .any(|secret| secret.r#type.as_deref() == Some(SDS_SECRET_TYPE))
+    *context.memo.once(|| {
+        let mut secrets = context.outcome.resources.secrets().iter();
+        secrets.any(|secret| secret.r#type.as_deref() == Some(SDS_SECRET_TYPE))
+    })
 }
 
 /// The objects of `kind` that the field of `problem` refers to.

@@ -8,6 +8,7 @@ mod tests;
 mod traffic_tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 
 use gateway_findings::catalogue::{self, FindingType};
 use gateway_findings::query::ExplainKind;
@@ -64,6 +65,31 @@ pub struct GroupedStatus {
     /// By `routing_key`. An agent of an earlier release sends none.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     routings: BTreeMap<String, HostnamesAndBackends>,
+    #[serde(skip)]
+    starting_culprits: StartingCulprits,
+}
+
+/// The culprits all of whose effects are starting. They follow from the causes, and are computed on first use.
+#[derive(Clone, Debug, Default)]
+struct StartingCulprits(OnceLock<BTreeSet<ReportedObject>>);
+
+impl PartialEq for StartingCulprits {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl StartingCulprits {
+    fn of(&self, causes: &[RowCause]) -> &BTreeSet<ReportedObject> {
+        self.0.get_or_init(|| {
+            let starting = causes.iter().filter(|cause| cause.is_starting);
+            let mut culprits: BTreeSet<ReportedObject> = starting.map(|cause| cause.id.culprit.clone()).collect();
+            for cause in causes.iter().filter(|cause| !cause.is_starting) {
+                culprits.remove(&cause.id.culprit);
+            }
+            culprits
+        })
+    }
 }
 
 impl From<StatusList> for GroupedStatus {
@@ -72,6 +98,7 @@ impl From<StatusList> for GroupedStatus {
             list,
             causes: Vec::new(),
             routings: BTreeMap::new(),
+            starting_culprits: StartingCulprits::default(),
         }
     }
 }
@@ -87,7 +114,12 @@ impl GroupedStatus {
                 routings.insert(routing_key(row), routing);
             }
         }
-        Self { list, causes, routings }
+        Self {
+            list,
+            causes,
+            routings,
+            starting_culprits: StartingCulprits::default(),
+        }
     }
 
     /// The hostnames and backends of `row`.
@@ -105,12 +137,12 @@ impl GroupedStatus {
         {
             return cause.is_starting;
         }
-        let effects = || self.causes.iter().filter(|cause| cause.id.culprit == row.object);
-        effects().next().is_some() && effects().all(|cause| cause.is_starting)
+        self.starting_culprits.of(&self.causes).contains(&row.object)
     }
 
     /// Corrects whether `row` is starting, from evidence that the source of the list doesn't have.
     pub fn set_starting(&mut self, row: &StatusRow, is_starting: bool) {
+        self.starting_culprits = StartingCulprits::default();
         if let Some(cause) = self.cause_index(row).and_then(|index| self.causes.get_mut(index)) {
             cause.is_starting = is_starting;
         }
@@ -158,8 +190,14 @@ impl GroupedStatus {
             mut list,
             causes: _,
             routings,
+            starting_culprits: _,
         } = other;
-        list.items.retain(|row| !self.list.items.contains(row));
+        let mut known: BTreeMap<RowId<'_>, Vec<&StatusRow>> = BTreeMap::new();
+        for row in &self.list.items {
+            known.entry(row_id(row)).or_default().push(row);
+        }
+        list.items
+            .retain(|row| known.get(&row_id(row)).is_none_or(|rows| !rows.contains(&row)));
         self.list.items.extend(list.items);
         self.list.items.sort_by_key(|row| (row.state, row.layer));
         for (key, routing) in routings {
@@ -169,6 +207,7 @@ impl GroupedStatus {
 
     /// Drops what is known of rows that were removed from the list.
     pub fn forget_removed_rows(&mut self) {
+        self.starting_culprits = StartingCulprits::default();
         let keys: BTreeSet<String> = self.list.items.iter().map(routing_key).collect();
         self.routings.retain(|key, _| keys.contains(key));
         let rows = by_id(&self.list.items);
@@ -178,6 +217,7 @@ impl GroupedStatus {
 
     /// Lets `change` edit the rows. A row keeps its cause, in its new words, unless it gets another code.
     pub fn amend(&mut self, change: impl FnOnce(&mut Vec<StatusRow>)) {
+        self.starting_culprits = StartingCulprits::default();
         let original = self.list.items.clone();
         change(&mut self.list.items);
         let old_rows = by_id(&original);

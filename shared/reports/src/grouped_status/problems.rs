@@ -91,27 +91,25 @@ impl GroupedStatus {
         problems
     }
 
-    /// Whether `parent` only repeats a Route's row when it reports that Routes fail. The user may not see those Routes.
-    fn lists_failing_route_of(&self, parent: &ReportedObject) -> bool {
-        let mut failing = self
-            .list
-            .items
-            .iter()
-            .filter(|row| is_route(row) && row.state <= ObjectState::Warning);
-        if self.list.hidden.is_empty() || parent.kind == "GatewayClass" {
-            return failing.next().is_some();
-        }
-        let key = parent.key();
-        failing.any(|row| row.layer == Some(LayerName::Warming) && row.parent.split(':').next() == Some(key.as_str()))
-    }
-
     fn problems_by_cause(&self) -> Vec<DistinctProblem<'_>> {
         let mut rows: Vec<&StatusRow> = self.list.items.iter().collect();
         rows.retain(|row| row.state <= ObjectState::Unknown);
+        let is_failing_route = |row: &&StatusRow| is_route(row) && row.state <= ObjectState::Warning;
+        let failing: Vec<&StatusRow> = self.list.items.iter().filter(is_failing_route).collect();
+        let with_traffic = failing.iter().filter(|row| row.layer == Some(LayerName::Warming));
+        let their_parents: BTreeSet<&str> = with_traffic.filter_map(|row| row.parent.split(':').next()).collect();
+        // A parent that reports that Routes fail only repeats their rows, unless the user may not see those Routes.
+        let repeats_a_route = |parent: &ReportedObject| {
+            if self.list.hidden.is_empty() || parent.kind == "GatewayClass" {
+                !failing.is_empty()
+            } else {
+                their_parents.contains(parent.key().as_str())
+            }
+        };
         let routes_fail = Some(ROUTES_FAIL.code());
         // An unknown row has the code of its warning too, but says more than that.
         rows.retain(|row| {
-            row.state == ObjectState::Unknown || row.code != routes_fail || !self.lists_failing_route_of(&row.object)
+            row.state == ObjectState::Unknown || row.code != routes_fail || !repeats_a_route(&row.object)
         });
 
         let mut causes = BTreeMap::new();

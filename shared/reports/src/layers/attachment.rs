@@ -190,15 +190,12 @@ fn listener_conflicts(
     gateway: &ObjectKey,
     listeners: &[ListenerDecision],
 ) -> Vec<(String, Problem)> {
-    let Some(gateway_context) = context.outcome.translation.gateway(gateway) else {
+    let Some(gateway_context) = context.gateway(gateway) else {
         return Vec::new();
     };
     let mut conflicts = Vec::new();
-    for listener in &gateway_context.listeners {
-        let is_affected = listeners
-            .iter()
-            .any(|decision| decision.ir_name == listener.ir_name && is_attached_but_not_ready(decision));
-        if is_affected {
+    for decision in listeners.iter().filter(|decision| is_attached_but_not_ready(decision)) {
+        if let Some(listener) = context.listener(gateway_context, &decision.ir_name) {
             conflicts.extend(conflict_problem(context, gateway, listener));
         }
     }
@@ -227,11 +224,7 @@ pub(crate) fn conflict_problem(
     let port = listener.listener.port;
 
     // Point at the last of the conflicting listeners, since the others came first.
-    let siblings = context
-        .outcome
-        .translation
-        .gateway(gateway)?
-        .listeners_of(&listener.parent);
+    let siblings = context.listeners_of(context.gateway(gateway)?, &listener.parent);
     let last = siblings
         .iter()
         .rposition(|sibling| sibling.listener.port == port && has_conflict(sibling))?;

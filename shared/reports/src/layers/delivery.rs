@@ -1,6 +1,6 @@
 //! Layer 4: whether the proxies ACKed their configuration, and Envoy's error if they didn't.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_envoy_process::nack::mentions_name;
 use gateway_evidence::live::{Delivery, MaybeKnown, PendingUpdate, ProxyFacts, ProxyRejection};
@@ -17,7 +17,9 @@ use super::nack::{self, Culprit};
 use super::{processes, rollout};
 use crate::direct::presence;
 use crate::facts::ExplainContext;
-use crate::facts::provenance::{GeneratedResources, Provenance};
+use crate::facts::provenance::GeneratedResources;
+use crate::indexes::memo::address_of;
+use crate::indexes::resource_sets::{ResourceSet, ResourceSets};
 use crate::root_cause::blame_fleet;
 use crate::starting;
 
@@ -53,7 +55,7 @@ struct DeliveryState<'p> {
 
 /// The delivery layer for the resources generated from `subject`. It passes only if every proxy that gets traffic has
 /// the latest snapshot.
-pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> LayerResult {
+pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &ResourceSets) -> LayerResult {
     if context.cluster_read().is_some() {
         return presence::layer(context, subject, provenance);
     }
@@ -64,15 +66,12 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
             (Ok(proxies), Ok(table)) => (proxies, table),
             (Err(reason), _) | (_, Err(reason)) => return context.undecided_layer(LayerName::Delivery, &reason),
         };
+        let earlier_nacks = state.nacks.len();
+        let earlier_problems = state.problems.len();
         state.add_fleet(context, subject, ir_key, generated, proxies, table);
-        let rejections = state.nacks.iter_mut().map(|nack| &mut nack.problem);
-        blame_fleet(
-            context,
-            subject,
-            ir_key,
-            generated,
-            rejections.chain(&mut state.problems),
-        );
+        let rejections = state.nacks.iter_mut().skip(earlier_nacks).map(|nack| &mut nack.problem);
+        let others = state.problems.iter_mut().skip(earlier_problems);
+        blame_fleet(context, subject, ir_key, generated, rejections.chain(others));
     }
     state.into_layer()
 }
@@ -84,7 +83,7 @@ impl<'p> DeliveryState<'p> {
         context: &ExplainContext<'_>,
         subject: &ReportedObject,
         ir_key: &str,
-        generated: &GeneratedResources,
+        generated: &ResourceSet,
         proxies: &'p [ProxyFacts],
         table: &XdsResources,
     ) {
@@ -103,7 +102,7 @@ impl<'p> DeliveryState<'p> {
 
         let nacks = rejections(context, ir_key, generated, &connected, subject);
         self.waiting
-            .extend(why_unacknowledged(&connected, &nacks, table, generated));
+            .extend(why_unacknowledged(context, &connected, &nacks, table, generated));
         self.waiting.extend(why_unpublished(context, ir_key));
         self.waiting
             .extend(connected.iter().find_map(|proxy| still_replacing(proxy, generated)));
@@ -149,16 +148,17 @@ impl<'p> DeliveryState<'p> {
 
 /// Why some of the `connected` proxies haven't acknowledged the latest version; `None` if all have responded.
 fn why_unacknowledged(
+    context: &ExplainContext<'_>,
     connected: &[&ProxyFacts],
     nacks: &[Nack<'_>],
     table: &XdsResources,
-    generated: &GeneratedResources,
+    generated: &ResourceSet,
 ) -> Option<String> {
     let mut late = Vec::new();
     for proxy in connected {
         // After a NACK there is no ACK to wait for.
         let has_rejected = nacks.iter().any(|nack| nack.node == proxy.node);
-        if !has_rejected && !has_acked_all(proxy, table, generated) {
+        if !has_rejected && !has_acked_all(context, proxy, table, generated) {
             late.push(*proxy);
         }
     }
@@ -167,7 +167,7 @@ fn why_unacknowledged(
     }
 
     let mut deliveries = late.iter().flat_map(|proxy| &proxy.deliveries);
-    if let Some(reason) = deliveries.find_map(|delivery| why_pending(delivery, generated)) {
+    if let Some(reason) = deliveries.find_map(|delivery| why_pending(context, delivery, generated)) {
         return Some(reason);
     }
 
@@ -209,7 +209,7 @@ pub(super) fn why_unpublished(context: &ExplainContext<'_>, ir_key: &str) -> Opt
 }
 
 /// Why a proxy still uses the previous version of one of `generated`, although it ACKed the new one.
-fn still_replacing(proxy: &ProxyFacts, generated: &GeneratedResources) -> Option<String> {
+fn still_replacing(proxy: &ProxyFacts, generated: &ResourceSet) -> Option<String> {
     let Some(MaybeKnown::Is(admin)) = &proxy.admin else {
         return None;
     };
@@ -249,14 +249,43 @@ fn no_proxy(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject
 }
 
 /// Why one of `generated` isn't sent yet.
-fn why_pending(delivery: &Delivery, generated: &GeneratedResources) -> Option<String> {
+fn why_pending(context: &ExplainContext<'_>, delivery: &Delivery, generated: &ResourceSet) -> Option<String> {
     let kind = delivery.kind;
-    let PendingUpdate { name, because } = delivery.held.iter().find(|held| generated.contains(kind, &held.name))?;
+    let PendingUpdate { name, because } = delivery.held.get(first_held(context, delivery, generated)?)?;
     Some(format!(
         "the {} {} is pending: {because}",
         kind.label(),
         without_hashes(name)
     ))
+}
+
+/// The position of the first held update of `delivery` that is for one of `generated`.
+fn first_held(context: &ExplainContext<'_>, delivery: &Delivery, generated: &ResourceSet) -> Option<usize> {
+    if delivery.held.is_empty() {
+        return None;
+    }
+    let own = match delivery.kind {
+        ResourceType::Listener => &generated.listeners,
+        ResourceType::Route => &generated.route_configurations,
+        ResourceType::Cluster | ResourceType::Endpoints => &generated.clusters,
+        ResourceType::Secret | ResourceType::Runtime => return None,
+    };
+    let compared = |name: &str| match delivery.kind {
+        ResourceType::Route => without_hashes(name).to_owned(),
+        _ => name.to_owned(),
+    };
+    let positions = context.memo.get(&address_of(delivery), || {
+        let mut positions: BTreeMap<String, usize> = BTreeMap::new();
+        for (position, held) in delivery.held.iter().enumerate() {
+            positions.entry(compared(&held.name)).or_insert(position);
+        }
+        positions
+    });
+    *generated.memo.get(&address_of(delivery), || {
+        own.iter()
+            .filter_map(|name| positions.get(&compared(name)).copied())
+            .min()
+    })
 }
 
 /// One line for a layer whose worst problem is `worst`, with `connected` proxies.
@@ -308,15 +337,26 @@ pub(super) fn has_other_version(proxy: &ProxyFacts, table: &XdsResources) -> boo
 }
 
 /// Whether a proxy acknowledged the current version of every type that has resources.
-fn has_acked_all(proxy: &ProxyFacts, table: &XdsResources, generated: &GeneratedResources) -> bool {
+fn has_acked_all(
+    context: &ExplainContext<'_>,
+    proxy: &ProxyFacts,
+    table: &XdsResources,
+    generated: &ResourceSet,
+) -> bool {
     TYPES
         .into_iter()
         .filter(|kind| !table.of(*kind).is_empty())
-        .all(|kind| has_acked(proxy, kind, table, generated))
+        .all(|kind| has_acked(context, proxy, kind, table, generated))
 }
 
 /// Whether a proxy acknowledged the current version of the resources of `kind`.
-fn has_acked(proxy: &ProxyFacts, kind: ResourceType, table: &XdsResources, generated: &GeneratedResources) -> bool {
+fn has_acked(
+    context: &ExplainContext<'_>,
+    proxy: &ProxyFacts,
+    kind: ResourceType,
+    table: &XdsResources,
+    generated: &ResourceSet,
+) -> bool {
     // A proxy requests only the secrets that it uses, and applies each by itself.
     let Some(delivery) = proxy.deliveries.iter().find(|delivery| delivery.kind == kind) else {
         return kind == ResourceType::Secret;
@@ -329,23 +369,35 @@ fn has_acked(proxy: &ProxyFacts, kind: ResourceType, table: &XdsResources, gener
     let is_rejecting = proxy.deliveries.iter().any(|other| other.rejected.is_some());
     let is_settled = is_rejecting || !proxy.unsettled.contains(&kind);
     let has_current_version = delivery.acked == Some(table.of(kind).version_info());
-    has_current_version && is_settled && why_pending(delivery, generated).is_none()
+    has_current_version && is_settled && why_pending(context, delivery, generated).is_none()
 }
 
 /// Whether the secret `name` is made from `subject`, or is used by a listener or cluster among `generated`.
-fn uses_secret(table: &XdsResources, generated: &GeneratedResources, subject: &ReportedObject, name: &str) -> bool {
-    if name == subject.key() {
-        return true;
-    }
-    for (kind, resource_name) in generated.resources() {
-        if kind != ResourceType::Route
-            && let Some(resource) = table.of(kind).get(resource_name)
-            && may_mention(&resource.body, name)
-        {
-            return true;
+fn uses_secret(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    generated: &ResourceSet,
+    subject: &ReportedObject,
+    name: &str,
+) -> bool {
+    let Ok(table) = context.table(ir_key) else {
+        return false;
+    };
+    let mentions_secret = |(kind, resource_name): (ResourceType, &str)| {
+        let search = || {
+            let resource = table.of(kind).get(resource_name);
+            resource.is_some_and(|resource| may_mention(&resource.body, name))
+        };
+        match kind {
+            ResourceType::Route => false,
+            // A listener is large, and many Routes share it.
+            ResourceType::Listener => *context
+                .memo
+                .get(&[ir_key, resource_name, name].map(str::to_owned), search),
+            _ => search(),
         }
-    }
-    false
+    };
+    name == subject.key() || *generated.memo.get(name, || generated.resources().any(mentions_secret))
 }
 
 /// A problem for each NACK that affects `generated`. It is an error if the object caused it, so that its last edit
@@ -353,7 +405,7 @@ fn uses_secret(table: &XdsResources, generated: &GeneratedResources, subject: &R
 fn rejections<'p>(
     context: &ExplainContext<'_>,
     ir_key: &str,
-    generated: &GeneratedResources,
+    generated: &ResourceSet,
     proxies: &[&'p ProxyFacts],
     subject: &ReportedObject,
 ) -> Vec<Nack<'p>> {
@@ -384,15 +436,13 @@ fn rejections<'p>(
 fn relevant_errors(
     context: &ExplainContext<'_>,
     ir_key: &str,
-    generated: &GeneratedResources,
+    generated: &ResourceSet,
     subject: &ReportedObject,
     kind: ResourceType,
     rejection: &ProxyRejection,
 ) -> Vec<String> {
     let is_relevant = |name: &str| match kind {
-        ResourceType::Secret => context
-            .table(ir_key)
-            .is_ok_and(|table| uses_secret(table, generated, subject, name)),
+        ResourceType::Secret => uses_secret(context, ir_key, generated, subject, name),
         _ => generated.contains(kind, name),
     };
 
@@ -404,7 +454,9 @@ fn relevant_errors(
     }
     if rejection.resources.is_empty() {
         // An error that names no resource may concern any.
-        let names = resources_in_error(context, ir_key, kind, &rejection.error);
+        let names = context.memo.get(&address_of(rejection), || {
+            resources_in_error(context, ir_key, kind, &rejection.error)
+        });
         if names.is_empty() || names.iter().any(|name| is_relevant(name)) {
             errors.push(rejection.error.clone());
         }
@@ -497,7 +549,9 @@ fn rejected_problem(
         return rejected.with_evidence(problem);
     }
 
-    let problem = match nack::culprit(context, ir_key, rejected.error) {
+    let search = || nack::culprit(context, ir_key, rejected.error);
+    let culprit = context.memo.get(&[ir_key, rejected.error].map(str::to_owned), search);
+    let problem = match Option::clone(&culprit) {
         // Envoy's message would name it too.
         Some(culprit) if culprit.object.namespace != subject.namespace && !context.may_name_object(&culprit.object) => {
             let cause = format!(
@@ -578,7 +632,6 @@ fn downgrade_to_warning(problem: Problem, kind: ResourceType) -> Problem {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
     use std::sync::Arc;
 
     use gateway_evidence::live::{AdminFacts, FleetEvidence, LiveEvidence, RejectedResource, SnapshotFacts};
@@ -588,7 +641,9 @@ mod tests {
     use gateway_xds::table::Resource;
 
     use super::*;
+    use crate::facts::provenance::GeneratedResources;
     use crate::facts::sources::Sources;
+    use crate::indexes::resource_sets::own;
 
     fn pieces() -> GeneratedResources {
         let names = |name: &str| [name.to_owned()].into_iter().collect();
@@ -674,11 +729,7 @@ mod tests {
         let outcome = PipelineOutput::default();
         let sources = Sources::default();
         let context = ExplainContext::new(&outcome, &sources, Some(&live));
-        layer(
-            &context,
-            &subject(),
-            &Provenance::from([(Arc::from("infra/edge"), pieces())]),
-        )
+        layer(&context, &subject(), &own([(Arc::from("infra/edge"), pieces())].into()))
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Faults that keep a listener from being served, such as a certificate that is missing or invalid.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use gateway_api::diagnostic::{Diagnostic, Origin};
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
@@ -28,8 +29,16 @@ const IGNORED_LISTENERS: &str = "cert-manager.io/ignore-tls-listeners";
 
 /// The problems that keep a listener from being served, except conflicts, which layer 1 reports.
 pub(crate) fn fault_problems(context: &ExplainContext<'_>, gateway: &ObjectKey, ir_name: &str) -> Vec<Problem> {
-    let gateway_context = context.outcome.translation.gateway(gateway);
-    let Some(listener) = gateway_context.and_then(|gateway_context| gateway_context.listener(ir_name)) else {
+    // Each Route of the listener reports them.
+    context
+        .memo
+        .get(ir_name, || listener_problems(context, gateway, ir_name))
+        .to_vec()
+}
+
+fn listener_problems(context: &ExplainContext<'_>, gateway: &ObjectKey, ir_name: &str) -> Vec<Problem> {
+    let gateway_context = context.gateway(gateway);
+    let Some(listener) = gateway_context.and_then(|gateway_context| context.listener(gateway_context, ir_name)) else {
         return Vec::new();
     };
 
@@ -228,13 +237,13 @@ fn missing_certificate_fixes(
 ) -> Vec<Fix> {
     let hostnames = hostnames_of(context, listener);
     let is_valid = |name: &str| is_certificate_for(context, &ObjectKey::new(&missing.namespace, name), &hostnames);
-    let existing = context.names_in("Secret", &missing.namespace);
-    let mut names = candidates::similar_names(&missing.name, existing.iter().map(String::as_str));
+    let similar = context.similar_names("Secret", missing);
+    let mut names: Vec<&str> = similar.names.iter().map(String::as_str).collect();
     names.retain(|name| is_valid(name).unwrap_or(listener.listener.hostname.is_none()));
     let verified = names.iter().take_while(|name| is_valid(name) == Some(true)).count();
 
     let owner = listener_owner(context, listener);
-    let has_hostnames = hostnames.iter().any(|hostname| *hostname != "*");
+    let has_hostnames = hostnames.iter().any(|hostname| hostname != "*");
     let use_secret = |name: &str| {
         let fix = candidates::use_certificate(&owner, path, name);
         if has_hostnames && is_valid(name).is_none() {
@@ -244,12 +253,13 @@ fn missing_certificate_fixes(
             fix
         }
     };
-    let mut fixes = match names.as_slice() {
+    let fixes = match names.as_slice() {
         // Its certificate shows that it is meant.
         [only] if verified == 1 && has_hostnames => vec![use_secret(only)],
         _ => candidates::for_misspelled(&missing.name, names.iter().copied(), use_secret),
     };
 
+    let mut fixes = similar.by_hand_if_partial(fixes);
     let create = ShellCommand::new("kubectl create secret tls")
         .argument(&missing.name)
         .namespace(&missing.namespace)
@@ -259,27 +269,27 @@ fn missing_certificate_fixes(
 }
 
 /// Whether the certificate in `secret` is valid for all `hostnames`; `None` if it can't be read.
-fn is_certificate_for(context: &ExplainContext<'_>, secret: &ObjectKey, hostnames: &BTreeSet<&str>) -> Option<bool> {
-    let secret = context.outcome.resources.secrets().get(secret)?;
-    let chain = in_pem(secret.value("tls.crt")?);
-    let leaf = chain.first()?;
-    let is_covered = |hostname: &&str| leaf.names.iter().any(|name| covers(name, hostname));
+fn is_certificate_for(context: &ExplainContext<'_>, secret: &ObjectKey, hostnames: &BTreeSet<String>) -> Option<bool> {
+    let names = context.certificate_names(secret);
+    let names = names.as_deref()?;
+    let is_covered = |hostname: &String| names.iter().any(|name| covers(name, hostname));
     Some(hostnames.iter().all(is_covered))
 }
 
 /// The hostnames that the Routes of `listener` serve there, and its own.
-fn hostnames_of<'a>(context: &'a ExplainContext<'_>, listener: &'a ListenerContext) -> BTreeSet<&'a str> {
-    let mut hostnames = BTreeSet::new();
-    if let Some(hostname) = &listener.listener.hostname {
-        hostnames.insert(hostname.as_str());
-    }
-    for route in context.outcome.translation.routes.values() {
-        for (decision, names, _) in route.parents.iter().flat_map(ParentDecision::attachments) {
-            if decision.ir_name == listener.ir_name {
-                hostnames.extend(names.iter().map(String::as_str));
+fn hostnames_of(context: &ExplainContext<'_>, listener: &ListenerContext) -> BTreeSet<String> {
+    let by_listener = context.memo.once(|| {
+        let mut by_listener: BTreeMap<Arc<str>, BTreeSet<String>> = BTreeMap::new();
+        for route in context.outcome.translation.routes.values() {
+            for (decision, names, _) in route.parents.iter().flat_map(ParentDecision::attachments) {
+                let hostnames = by_listener.entry(Arc::clone(&decision.ir_name)).or_default();
+                hostnames.extend(names.iter().cloned());
             }
         }
-    }
+        by_listener
+    });
+    let mut hostnames = by_listener.get(&listener.ir_name).cloned().unwrap_or_default();
+    hostnames.extend(listener.listener.hostname.clone());
     hostnames
 }
 

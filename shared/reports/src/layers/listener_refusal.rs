@@ -1,11 +1,12 @@
 //! Why no listener of a Gateway accepts a Route, and which one would.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use gateway_api::config::AgentMode;
 use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
 use gateway_api::gateway_api::gateway::tls::TlsModeType;
-use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::kubernetes::namespace::Namespace;
 use gateway_api::raw_object::{RawId, RawKind};
 use gateway_findings::catalogue;
@@ -18,7 +19,7 @@ use gateway_translate::attachment::{hostnames, kinds};
 use gateway_translate::decision::{
     ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment, RouteKind,
 };
-use gateway_translate::fleets::fleet::{AllowedNamespaces, ListenerContext, MergedGatewayListener};
+use gateway_translate::fleets::fleet::{AllowedNamespaces, GatewayContext, ListenerContext, MergedGatewayListener};
 use gateway_translate::parent::Parent;
 use serde_json::{Value, json};
 
@@ -50,10 +51,8 @@ struct AttachmentContext<'a> {
     target: &'a Parent,
     /// The listeners that this parent declares.
     listeners: &'a [ListenerContext],
-    /// All listeners of the Gateway, which share its ports.
-    gateway_listeners: &'a [ListenerContext],
-    /// Listeners of other Gateways on the same ports.
-    neighbours: &'a [MergedGatewayListener],
+    /// The Gateway, all of whose listeners share its ports.
+    gateway: Option<&'a GatewayContext>,
     /// The Route, as reports name it.
     subject: &'a ReportedObject,
     /// The field path of the parentRef.
@@ -192,43 +191,38 @@ impl<'a> AttachmentContext<'a> {
         gateway: &ObjectKey,
         subject: &'a ReportedObject,
     ) -> Self {
-        let mut attachment = Self {
+        let gateway: Option<&GatewayContext> = context.gateway(gateway).map(Arc::as_ref);
+        Self {
             context,
             route,
             parent,
             target,
-            listeners: &[],
-            gateway_listeners: &[],
-            neighbours: &[],
+            listeners: gateway
+                .map(|gateway| context.listeners_of(gateway, target))
+                .unwrap_or_default(),
+            gateway,
             subject,
             path: format!("spec.parentRefs[{}]", parent.index),
-        };
-        if let Some(gateway_context) = context.outcome.translation.gateway(gateway) {
-            attachment.listeners = gateway_context.listeners_of(target);
-            attachment.gateway_listeners = &gateway_context.listeners;
-            attachment.neighbours = &gateway_context.neighbours;
         }
-        attachment
     }
 
     /// Whether the Route's hostnames intersect those of the listener at `index`.
     fn has_common_hostnames(&self, index: usize) -> bool {
-        let Some(listener) = self.listeners.get(index) else {
+        let (Some(gateway), Some(listener)) = (self.gateway, self.listeners.get(index)) else {
             return false;
         };
-        let position = self
-            .gateway_listeners
-            .iter()
-            .position(|other| other.ir_name == listener.ir_name);
-        let Some(index_in_gateway) = position else {
-            return false;
-        };
-        let common = hostnames::intersect(
-            self.hostnames(),
-            self.gateway_listeners,
-            index_in_gateway,
-            self.neighbours,
-        );
+        // Of the other parents' listeners, only these can take one of the Route's hostnames.
+        let claims = self
+            .context
+            .memo
+            .get(&gateway.gateway.key(), || claims_by_hostname(gateway));
+        let mut rivals = Vec::new();
+        for key in hostnames::keys_of_closer_listeners(self.hostnames(), listener) {
+            if let Some(claiming) = claims.get(&(listener.listener.port, key.to_owned())) {
+                rivals.extend_from_slice(claiming);
+            }
+        }
+        let common = hostnames::intersect(self.hostnames(), self.listeners, index, &rivals);
         !common.names.is_empty()
     }
 
@@ -292,8 +286,8 @@ impl<'a> AttachmentContext<'a> {
         let Some(section) = &self.parent.parent.section_name else {
             return Vec::new();
         };
-        let mut known_listeners = self.listeners.iter().chain(self.gateway_listeners);
-        let current = known_listeners.find(|known| known.listener.name == *section);
+        let own = self.listeners.iter().find(|known| known.listener.name == *section);
+        let current = own.or_else(|| self.context.listener_named(self.gateway?, section));
 
         let mut replacements = Vec::new();
         for (index, candidate) in self.listeners.iter().enumerate() {
@@ -661,9 +655,8 @@ impl<'a> AttachmentContext<'a> {
             i32::try_from(backend_port).ok()?
         };
         let is_taken = self
-            .gateway_listeners
-            .iter()
-            .any(|listener| listener.listener.port == preferred);
+            .gateway
+            .is_some_and(|gateway| self.context.listeners_on_port(gateway, preferred).next().is_some());
         if is_taken {
             free_port(self.context, preferred)
         } else {
@@ -784,6 +777,20 @@ fn with_alternatives(mut problem: Problem, fixes: impl IntoIterator<Item = Fix>)
     problem
 }
 
+/// The listeners that claim a hostname on the ports of `gateway`, by port and by the index key of that hostname.
+fn claims_by_hostname(gateway: &GatewayContext) -> BTreeMap<(i32, String), Vec<MergedGatewayListener>> {
+    let mut claims: BTreeMap<(i32, String), Vec<MergedGatewayListener>> = BTreeMap::new();
+    let ready = gateway.listeners.iter().filter(|listener| listener.ready);
+    for claim in ready
+        .filter_map(hostnames::as_neighbour)
+        .chain(gateway.neighbours.iter().cloned())
+    {
+        let key = hostnames::index_key(&claim.hostname).to_owned();
+        claims.entry((claim.port, key)).or_default().push(claim);
+    }
+    claims
+}
+
 /// Whether `other` has the TLS mode of `current`, its client certificate validation, and all its policies that can
 /// restrict clients.
 fn is_as_protected(context: &ExplainContext<'_>, other: &ListenerContext, current: &ListenerContext) -> bool {
@@ -810,14 +817,20 @@ fn restricting_policies(listener: &ListenerContext) -> Vec<&RawId> {
 }
 
 fn requires_client_certificate(context: &ExplainContext<'_>, listener: &ListenerContext) -> bool {
-    let mut ir_listeners = context.outcome.translation.xds.values().flat_map(|xds| &xds.http);
-    let Some(ir_listener) = ir_listeners.find(|ir_listener| *ir_listener.core.name == *listener.ir_name) else {
-        return false;
-    };
-    ir_listener
-        .tls
-        .as_ref()
-        .is_some_and(|tls| tls.require_client_certificate)
+    let names = context.memo.once(|| {
+        let mut names: BTreeSet<String> = BTreeSet::new();
+        for ir_listener in context.outcome.translation.xds.values().flat_map(|xds| &xds.http) {
+            if ir_listener
+                .tls
+                .as_ref()
+                .is_some_and(|tls| tls.require_client_certificate)
+            {
+                names.insert(ir_listener.core.name.clone());
+            }
+        }
+        names
+    });
+    names.contains(&*listener.ir_name)
 }
 
 /// The protocols a listener can have.
@@ -870,15 +883,17 @@ fn closest_hostname_within(name: &str, wide: &str) -> String {
 /// A port near `port` that isn't used by the proxy itself or by any Gateway's listener, since those would collide on
 /// one host. Prefers the familiar 8080 for 80 and 8443 for 443.
 pub(super) fn free_port(context: &ExplainContext<'_>, port: i32) -> Option<i32> {
-    let resources = &context.outcome.resources;
-    let mut taken = BTreeSet::new();
-    for gateway in resources.gateways().iter() {
-        taken.extend(gateway.spec.listeners.iter().map(|listener| listener.port));
-    }
-    for set in resources.listener_sets().iter() {
-        taken.extend(set.spec.listeners.iter().map(|listener| listener.port));
-    }
-
+    let taken = context.memo.once(|| {
+        let resources = &context.outcome.resources;
+        let mut taken: BTreeSet<i32> = BTreeSet::new();
+        for gateway in resources.gateways().iter() {
+            taken.extend(gateway.spec.listeners.iter().map(|listener| listener.port));
+        }
+        for set in resources.listener_sets().iter() {
+            taken.extend(set.spec.listeners.iter().map(|listener| listener.port));
+        }
+        taken
+    });
     let first = if port < 1024 { port + 8000 } else { port + 1 };
     (first..=65_535).find(|candidate| !taken.contains(candidate) && !PORTS_OF_THE_PROXY.contains(candidate))
 }

@@ -11,7 +11,8 @@ use gateway_translate::decision::{ParentOutcome, RouteFragment};
 use serde_json::Value;
 
 use crate::facts::ExplainContext;
-use crate::facts::provenance::fleets_of;
+use crate::indexes::resource_sets::fleets_of;
+
 use crate::facts::sources::dependencies;
 
 /// The object that caused a rejection.

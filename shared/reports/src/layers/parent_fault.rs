@@ -1,6 +1,8 @@
 //! Faults of a Route's parent Gateway or its class, found before any listener is considered.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::rc::Rc;
 
 use gateway_api::config::AgentMode;
 use gateway_api::diagnostic::Diagnostic;
@@ -19,7 +21,7 @@ use gateway_findings::fix::{self, Fix, candidates, namespaces};
 use gateway_findings::problem::{Problem, ProblemLookup, Referent};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::ReportedObject;
-use gateway_findings::words::list;
+use gateway_findings::words::list_of_first;
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteKind};
 use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::fleets::classes::ClassDecision;
@@ -30,6 +32,7 @@ use serde_json::{Value, json};
 use super::remedy::set_immutable;
 use crate::checks::extensions::envoy_proxy_with_field;
 use crate::facts::{ExplainContext, manifest_of, value_at};
+use crate::indexes::names::{NameIndex, Shortlist};
 
 /// The field of a Gateway that names its class.
 const CLASS_NAME: &str = "spec.gatewayClassName";
@@ -44,15 +47,11 @@ pub(super) fn attach_to_gateway_fixes(
     route: &ReportedObject,
     index: Option<usize>,
 ) -> Vec<Fix> {
-    let translation = &context.outcome.translation;
-    let keys = context.outcome.resources.gateways().iter().map(|gateway| gateway.key());
-    let served = keys.filter(|key| translation.gateway(key).is_some());
-    let mut gateways = context.visible(ExplainKind::Gateway.plural(), served);
-    for key in gateways_of_own_routes(context, &route.namespace) {
-        if translation.gateway(&key).is_some() && !gateways.contains(&key) {
-            gateways.push(key);
-        }
-    }
+    let gateways = context.memo.get(&viewpoint(context, &route.namespace), || {
+        let mut known = known_parents(context, ParentKind::Gateway, &route.namespace);
+        known.retain(|key| context.gateway(key).is_some());
+        known
+    });
     if gateways.is_empty() {
         let fix = if may_list_all_gateways(context) {
             "create a Gateway, and add it to `spec.parentRefs`"
@@ -62,8 +61,7 @@ pub(super) fn attach_to_gateway_fixes(
         return vec![fix.into()];
     }
 
-    let mut fixes = Vec::new();
-    for key in &gateways {
+    let fixes = gateways.iter().map(|key| {
         let reference = json!({"name": &*key.name, "namespace": &*key.namespace});
         let change = match index {
             Some(index) => fix::set(&format!("spec.parentRefs[{index}]"), reference),
@@ -71,9 +69,41 @@ pub(super) fn attach_to_gateway_fixes(
         };
         // Nothing shows that the Route is meant for this Gateway, even if it is the only one.
         let guess = Fix::patch(route, vec![change]).by_hand();
-        fixes.push(guess.with(&format!("to attach it to Gateway {key}")));
+        guess.with(&format!("to attach it to Gateway {key}"))
+    });
+    candidates::one_of_distinct(fixes, gateways.len())
+}
+
+/// `namespace`, if the parents that the caller knows depend on it.
+fn viewpoint(context: &ExplainContext<'_>, namespace: &str) -> Option<String> {
+    if may_list_all_gateways(context) {
+        None
+    } else {
+        Some(namespace.to_owned())
     }
-    candidates::one_of(fixes)
+}
+
+/// The parents of `kind` that the caller may list, followed by those that its Routes in `namespace` name.
+fn known_parents(context: &ExplainContext<'_>, kind: ParentKind, namespace: &str) -> Vec<ObjectKey> {
+    let row = match kind {
+        ParentKind::Gateway => ObjectKind::Gateway,
+        ParentKind::ListenerSet => ObjectKind::ListenerSet,
+    };
+    let keys = context.outcome.resources.keys(row.names().kind);
+    let mut known = context.visible(row.names().plural, keys.into_iter());
+    let mut seen: BTreeSet<ObjectKey> = known.iter().cloned().collect();
+    for parent in parents_of_own_routes(context, namespace) {
+        if parent.kind == kind && seen.insert(parent.key.clone()) {
+            known.push(parent.key);
+        }
+    }
+    known
+}
+
+/// The [`known_parents`], to search among.
+fn parent_names(context: &ExplainContext<'_>, kind: ParentKind, namespace: &str) -> Rc<NameIndex> {
+    let index = || NameIndex::new(known_parents(context, kind, namespace));
+    context.memo.get(&(kind, viewpoint(context, namespace)), index)
 }
 
 /// Whether the caller may list the Gateways of all namespaces.
@@ -97,11 +127,7 @@ fn parents_of_own_routes(context: &ExplainContext<'_>, namespace: &str) -> Vec<P
             let Some(route) = context.outcome.translation.routes.get(&RouteId { kind, key }) else {
                 continue;
             };
-            for parent in route.parents.iter().filter_map(existing_parent) {
-                if !parents.contains(&parent) {
-                    parents.push(parent);
-                }
-            }
+            parents.extend(route.parents.iter().filter_map(existing_parent));
         }
     }
     parents
@@ -117,13 +143,6 @@ fn existing_parent(decision: &ParentDecision) -> Option<Parent> {
         }
         _ => None,
     }
-}
-
-/// The Gateways among [`parents_of_own_routes`].
-fn gateways_of_own_routes(context: &ExplainContext<'_>, namespace: &str) -> Vec<ObjectKey> {
-    let parents = parents_of_own_routes(context, namespace).into_iter();
-    let gateways = parents.filter(|parent| parent.kind == ParentKind::Gateway);
-    gateways.map(|parent| parent.key).collect()
 }
 
 /// The advice for the parentRef at `path` of `subject`, which has no namespace, if its parent may be in another one.
@@ -147,15 +166,8 @@ pub(super) fn no_such_listener_set(
     let summary = format!("there is no ListenerSet {set}");
     let problem = catalogue::NO_SUCH_GATEWAY.problem(subject.clone(), summary.clone());
 
-    let keys = context.outcome.resources.listener_sets().iter().map(|set| set.key());
-    let mut known = context.visible(ObjectKind::ListenerSet.names().plural, keys);
-    for parent in parents_of_own_routes(context, &subject.namespace) {
-        if parent.kind == ParentKind::ListenerSet && !known.contains(&parent.key) {
-            known.push(parent.key);
-        }
-    }
-
-    let namesakes: Vec<&ObjectKey> = known.iter().filter(|other| other.name == set.name).collect();
+    let known = parent_names(context, ParentKind::ListenerSet, &subject.namespace);
+    let namesakes = known.first_namesakes(&set.name);
     if reference.namespace.is_none()
         && let [only] = namesakes.as_slice()
     {
@@ -166,10 +178,9 @@ pub(super) fn no_such_listener_set(
     }
 
     let name_path = format!("{path}.name");
-    let neighbors = known.iter().filter(|other| other.namespace == set.namespace);
-    let corrections = candidates::for_misspelled(&set.name, neighbors.map(|other| &*other.name), |name| {
-        Fix::set(subject, &name_path, name).did_you_mean(name)
-    });
+    let corrections = known
+        .similar(set)
+        .fixes(|name| Fix::set(subject, &name_path, name).did_you_mean(name));
     let mut problem = problem.at(name_path).fixes(corrections);
     if reference.namespace.is_none() && !may_list_all_gateways(context) {
         problem = problem.fix(omitted_namespace_fix(subject, path, ListenerSet::KIND));
@@ -222,6 +233,38 @@ struct MissingGateway<'a> {
     gateway: &'a ObjectKey,
 }
 
+/// The Gateways that the caller knows, compared with a missing one.
+struct NearGateways {
+    /// The nearest name first, and then the one in the same namespace.
+    nearest: Vec<ObjectKey>,
+    /// Those that have the same name, or a similar name in the same namespace.
+    likely: Vec<ObjectKey>,
+    /// Whether all Gateways were compared.
+    is_complete: bool,
+    /// How many Gateways the caller knows.
+    total: usize,
+}
+
+impl NearGateways {
+    fn find(known: &NameIndex, missing: &ObjectKey) -> Self {
+        let Shortlist { mut keys, is_complete } = known.shortlist(missing);
+        keys.sort_by_cached_key(|other| {
+            let distance = candidates::distance(&missing.name, &other.name);
+            (distance, other.namespace != missing.namespace)
+        });
+        let is_likely = |other: &&ObjectKey| {
+            other.name == missing.name
+                || (other.namespace == missing.namespace && !similar(&missing.name, [&*other.name]).is_empty())
+        };
+        Self {
+            likely: keys.iter().filter(is_likely).cloned().collect(),
+            nearest: keys,
+            is_complete,
+            total: known.total(),
+        }
+    }
+}
+
 impl MissingGateway<'_> {
     /// Adds to `problem` the field that is probably wrong, and suggestions.
     fn with_hints(&self, problem: Problem) -> Problem {
@@ -240,10 +283,11 @@ impl MissingGateway<'_> {
                 .at(kind_path);
         }
 
-        let gateways = self.visible_gateways();
-        match self.likely_gateways(&gateways).as_slice() {
-            [only] if only.name == gateway.name => self.with_namespace_hint(problem, only),
-            [only] if candidates::is_typo(&gateway.name, &only.name) => {
+        let known = parent_names(context, ParentKind::Gateway, &subject.namespace);
+        let gateways = known.memo.get(gateway, || NearGateways::find(&known, gateway));
+        match gateways.likely.as_slice() {
+            [only] if gateways.is_complete && only.name == gateway.name => self.with_namespace_hint(problem, only),
+            [only] if gateways.is_complete && candidates::is_typo(&gateway.name, &only.name) => {
                 let name_path = format!("{path}.name");
                 problem
                     .fix(Fix::set(subject, &name_path, &*only.name).did_you_mean(&only.name))
@@ -254,41 +298,6 @@ impl MissingGateway<'_> {
             }
             _ => self.with_guesses(problem.at(format!("{path}.name")), &gateways),
         }
-    }
-
-    /// The Gateways that the caller may see: the nearest name first, and then the one in the same namespace.
-    fn visible_gateways(&self) -> Vec<ObjectKey> {
-        let keys = self
-            .context
-            .outcome
-            .resources
-            .gateways()
-            .iter()
-            .map(|gateway| gateway.key());
-        let mut gateways = self.context.visible(ExplainKind::Gateway.plural(), keys);
-        for key in gateways_of_own_routes(self.context, &self.subject.namespace) {
-            if !gateways.contains(&key) {
-                gateways.push(key);
-            }
-        }
-        gateways.sort_by_cached_key(|other| {
-            let distance = candidates::distance(&self.gateway.name, &other.name);
-            (distance, other.namespace != self.gateway.namespace)
-        });
-        gateways
-    }
-
-    /// Those of `gateways` that have the same name, or a similar name in the same namespace.
-    fn likely_gateways<'g>(&self, gateways: &'g [ObjectKey]) -> Vec<&'g ObjectKey> {
-        let similar = candidates::similar_names(&self.gateway.name, gateways.iter().map(|other| &*other.name));
-        let mut likely = Vec::new();
-        for other in gateways {
-            let is_similar = other.namespace == self.gateway.namespace && similar.contains(&&*other.name);
-            if other.name == self.gateway.name || is_similar {
-                likely.push(other);
-            }
-        }
-        likely
     }
 
     /// Suggests `namesake`, the only Gateway with this name, which is in another namespace.
@@ -313,24 +322,28 @@ impl MissingGateway<'_> {
     }
 
     /// Suggests each of `gateways`, and creating the missing one.
-    fn with_guesses(&self, problem: Problem, gateways: &[ObjectKey]) -> Problem {
-        let seen = if gateways.is_empty() {
+    fn with_guesses(&self, problem: Problem, gateways: &NearGateways) -> Problem {
+        let NearGateways { nearest, total, .. } = gateways;
+        let seen = if nearest.is_empty() {
             self.context.no_object_message("Gateway")
         } else {
-            format!("Gateway {}", list(gateways.iter().map(ToString::to_string), "and"))
+            format!(
+                "Gateway {}",
+                list_of_first(nearest.iter().map(ToString::to_string), *total, "and")
+            )
         };
-
-        let mut guesses = Vec::new();
-        for key in gateways {
+        let guesses = nearest.iter().map(|key| {
             let changes = vec![
                 fix::set(&format!("{}.name", self.path), &*key.name),
                 fix::set(&format!("{}.namespace", self.path), &*key.namespace),
             ];
             // Another Gateway may be reachable for other clients, so even the only one is a guess.
             let guess = Fix::patch(self.subject, changes).by_hand();
-            guesses.push(guess.with(&format!("if you meant Gateway {key}")));
-        }
-        let mut problem = problem.fact("seen", seen).fixes(candidates::one_of(guesses));
+            guess.with(&format!("if you meant Gateway {key}"))
+        });
+        let mut problem = problem
+            .fact("seen", seen)
+            .fixes(candidates::one_of_distinct(guesses, *total));
         if self.reference.namespace.is_none() && !may_list_all_gateways(self.context) {
             problem = problem.fix(omitted_namespace_fix(self.subject, self.path, Gateway::KIND));
         }
@@ -350,7 +363,7 @@ pub(crate) fn unattached_set(context: &ExplainContext<'_>, key: &ObjectKey) -> O
             .fix("refer to a Gateway in `spec.parentRef`");
         return Some((summary, problem));
     };
-    let Some(gateway_context) = context.outcome.translation.gateway(&gateway) else {
+    let Some(gateway_context) = context.gateway(&gateway) else {
         return Some(match context.outcome.resources.gateways().get(&gateway) {
             Some(foreign) => foreign_class(context, &gateway, &foreign.spec.gateway_class_name),
             None => no_such_gateway(context, &subject, "spec.parentRef", &set.spec.parent_ref, &gateway),
@@ -361,7 +374,7 @@ pub(crate) fn unattached_set(context: &ExplainContext<'_>, key: &ObjectKey) -> O
         let summary = format!("Gateway {gateway} can't be used");
         return Some((summary, failed_gateway(context, &gateway)));
     }
-    if gateway_context.has(&Parent::listener_set(key.clone())) {
+    if context.has_listener_set(gateway_context, key) {
         return None;
     }
     Some(set_not_allowed(context, gateway_context, key))
@@ -459,6 +472,12 @@ pub(super) fn allow_only(names: &[&str], set: impl Fn(Value) -> Fix) -> Fix {
 
 /// Why a Gateway's class isn't served: it belongs to another controller, doesn't exist, or is ours but not accepted.
 pub(crate) fn foreign_class(context: &ExplainContext<'_>, gateway: &ObjectKey, class: &str) -> (String, Problem) {
+    let key = (gateway.clone(), class.to_owned());
+    let found = context.memo.get(&key, || unserved_class(context, gateway, class));
+    (*found).clone()
+}
+
+fn unserved_class(context: &ExplainContext<'_>, gateway: &ObjectKey, class: &str) -> (String, Problem) {
     let served = served_classes(context, class);
     let Some(object) = context
         .outcome
@@ -700,6 +719,10 @@ fn similar_envoy_proxies(subject: &ReportedObject, path: &str, wanted: &str, key
 
 /// The problem on a class of ours that isn't accepted.
 pub(crate) fn refused_class(context: &ExplainContext<'_>, class: &str) -> Problem {
+    Problem::clone(&context.memo.get(class, || class_problem(context, class)))
+}
+
+fn class_problem(context: &ExplainContext<'_>, class: &str) -> Problem {
     const PATH: &str = "spec.parametersRef";
     let decision = context.outcome.translation.classes.get(class);
     if let Some(decision) = decision
@@ -749,7 +772,11 @@ pub(crate) fn refused_class(context: &ExplainContext<'_>, class: &str) -> Proble
 
 /// The problem on a Gateway of ours that can't be used.
 pub(crate) fn failed_gateway(context: &ExplainContext<'_>, gateway: &ObjectKey) -> Problem {
-    let Some(gateway_context) = context.outcome.translation.gateway(gateway) else {
+    Problem::clone(&context.memo.get(gateway, || gateway_problem(context, gateway)))
+}
+
+fn gateway_problem(context: &ExplainContext<'_>, gateway: &ObjectKey) -> Problem {
+    let Some(gateway_context) = context.gateway(gateway) else {
         return unusable_gateway(context, gateway, UNKNOWN_FAULT);
     };
     if let Some(proxy) = &gateway_context.own_envoy_proxy
@@ -830,9 +857,13 @@ fn gateway_field_fixes(
         let wanted = value_at(&manifest, &format!("{PARAMETERS}.name"))
             .and_then(Value::as_str)
             .unwrap_or_default();
-        let keys = context.outcome.resources.keys_in("EnvoyProxy", &subject.namespace);
-        let proxies = context.visible("envoyproxies", keys.into_iter());
-        fixes = similar_envoy_proxies(subject, PARAMETERS, wanted, &proxies);
+        let near = context.similar_names("EnvoyProxy", &ObjectKey::new(&subject.namespace, wanted));
+        let proxies: Vec<ObjectKey> = near
+            .names
+            .iter()
+            .map(|name| ObjectKey::new(&subject.namespace, name))
+            .collect();
+        fixes = near.by_hand_if_partial(similar_envoy_proxies(subject, PARAMETERS, wanted, &proxies));
     }
 
     // Without its EnvoyProxy, its TLS settings or an address, the Gateway may accept other clients.

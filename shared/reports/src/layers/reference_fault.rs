@@ -288,8 +288,7 @@ fn similar_targets(context: &ExplainContext<'_>, route: &RouteFragment, missing:
     }
 
     let subject = context.subject(route.kind.kind(), &route.key);
-    let names = context.names_in(kind, &key.namespace);
-    candidates::for_misspelled(&key.name, names.iter().map(String::as_str), |name| {
+    context.similar_names(kind, key).fixes(|name| {
         let changes = paths
             .iter()
             .map(|path| fix::set(&format!("{path}.name"), name))
@@ -326,14 +325,12 @@ fn mirrored_backend(context: &ExplainContext<'_>, route: &RouteFragment, mirror:
         return None;
     }
     let (rule_path, _) = mirror.path.split_once(".filters[")?;
-    let names = context.names_in(&mirror.kind, &mirror.key.namespace);
-    let similar = candidates::similar_names(&mirror.key.name, names.iter().map(String::as_str));
-    let [only] = similar.as_slice() else { return None };
-
+    let similar = context.similar_names(&mirror.kind, &mirror.key);
+    let [only] = similar.names.as_slice() else { return None };
     let manifest = context.route_manifest(route.kind, &route.key);
     let backend = reference(&manifest, &format!("{rule_path}.backendRefs[0]"), &route.key.namespace)?;
     let is_backend = backend.kind == mirror.kind && backend.key == ObjectKey::new(&mirror.key.namespace, only);
-    is_backend.then(|| (*only).to_owned())
+    is_backend.then(|| only.clone())
 }
 
 /// Whether the field is part of a reference.

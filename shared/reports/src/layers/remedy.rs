@@ -63,10 +63,9 @@ pub(crate) fn similar_objects(
     kind: &str,
     key: &ObjectKey,
 ) -> Vec<Fix> {
-    let names = context.names_in(kind, &key.namespace);
-    candidates::for_misspelled(&key.name, names.iter().map(String::as_str), |name| {
-        Fix::set(subject, &format!("{path}.name"), name).did_you_mean(&format!("{kind} {name}"))
-    })
+    context
+        .similar_names(kind, key)
+        .fixes(|name| Fix::set(subject, &format!("{path}.name"), name).did_you_mean(&format!("{kind} {name}")))
 }
 
 /// The fix for a field that the API server doesn't let a patch change. It can be applied only to a file.
@@ -320,8 +319,7 @@ impl<'a> FaultSite<'a> {
         };
         let group = HttpRouteFilterResource::GROUP;
         let kind = HttpRouteFilterResource::KIND;
-        let names = self.context.names_in(kind, &key.namespace);
-        candidates::for_misspelled(&key.name, names.iter().map(String::as_str), |name| {
+        self.context.similar_names(kind, &key).fixes(|name| {
             let reference = json!({"group": group, "kind": kind, "name": name});
             Fix::set(&self.subject, path, reference).did_you_mean(&format!("{kind} {name}"))
         })

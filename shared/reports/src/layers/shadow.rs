@@ -15,10 +15,9 @@ use gateway_ir::destination::RouteDestination;
 use gateway_ir::listener::tcp::TcpRoute;
 use gateway_ir::listener::udp::UdpRoute;
 use gateway_ir::route::http::HttpRoute;
-use gateway_ir::xds::Xds;
 use gateway_translate::attachment::hostnames::closeness;
 use gateway_translate::decision::{Layer4Route, ParentDecision, ParentOutcome, RouteFragment};
-use gateway_translate::engine::assembly::RouteId;
+use gateway_translate::engine::assembly::{ListenerSummary, RouteId};
 use gateway_translate::engine::overlaps::overlap_key;
 use gateway_translate::routes::rules::rule_of;
 
@@ -115,13 +114,10 @@ fn shadowed_matches(
         let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
             continue;
         };
-        let Some(ir) = context.outcome.translation.xds.get(ir_key) else {
-            continue;
-        };
         for (listener, layer4_route) in parent.layer4_routes() {
             match layer4_route {
-                Layer4Route::Udp(udp_route) => record_udp(ir, &listener.ir_name, udp_route, &mut matches),
-                Layer4Route::Tcp(tcp_route) => record_tcp(ir, &listener.ir_name, tcp_route, &mut matches),
+                Layer4Route::Udp(udp_route) => record_udp(context, ir_key, &listener.ir_name, udp_route, &mut matches),
+                Layer4Route::Tcp(tcp_route) => record_tcp(context, ir_key, &listener.ir_name, tcp_route, &mut matches),
             }
         }
     }
@@ -187,10 +183,7 @@ fn record_http(
         let Some(rule) = rule_of(&ir_route.name) else { continue };
         let first_rule = *first_rule_by_match.entry(overlap_key(ir_route)).or_insert(rule);
 
-        let rivals = summary
-            .conflicts(&id, ir_route)
-            .filter(|rival| has_known_matches(context, rival.kind.kind(), &rival.key));
-        let winner = match preceding_route(context, &id, rivals, &ir_route.hostname) {
+        let winner = match preceding_route(context, listener, summary, &id, ir_route) {
             Some(other) => Winner::Route(other.kind.kind().to_owned(), other.key.clone()),
             None if first_rule < rule => Winner::Rule(first_rule),
             None => continue,
@@ -199,27 +192,39 @@ fn record_http(
     }
 }
 
-/// The one of `rivals` that comes first for `hostname`, if it comes before `route`.
-fn preceding_route<'r>(
+/// The first Route with the match `ir_route` at `listener`, if it comes before `route`.
+fn preceding_route(
     context: &ExplainContext<'_>,
+    listener: &str,
+    summary: &ListenerSummary,
     route: &RouteId,
-    rivals: impl Iterator<Item = &'r RouteId>,
-    hostname: &str,
-) -> Option<&'r RouteId> {
+    ir_route: &HttpRoute,
+) -> Option<RouteId> {
+    summary.conflicts(route, ir_route).next()?;
     // The same order as in assembly.
     let rank = |id: &RouteId| {
         let fragment = context.outcome.translation.routes.get(id)?;
-        let closeness = closeness(&fragment.ranked_hostnames, hostname);
+        let closeness = closeness(&fragment.ranked_hostnames, &ir_route.hostname);
         Some((closeness, fragment.kind, fragment.created, &fragment.key))
     };
-    let first = rivals.min_by_key(|rival| rank(rival))?;
-    (rank(first) < rank(route)).then_some(first)
+    let first = context.memo.get(&(listener.to_owned(), overlap_key(ir_route)), || {
+        let with_match = summary.conflicts(route, ir_route).chain([route]);
+        let known = with_match.filter(|id| has_known_matches(context, id.kind.kind(), &id.key));
+        known.min_by_key(|id| rank(id)).cloned()
+    });
+    Option::clone(&first).filter(|first| rank(first) < rank(route))
 }
 
 /// Records whether the UDP `listener` serves another route than `route`.
-fn record_udp(ir: &Xds, listener: &str, route: &UdpRoute, matches: &mut ShadowedMatches) {
+fn record_udp(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    listener: &str,
+    route: &UdpRoute,
+    matches: &mut ShadowedMatches,
+) {
     matches.total += 1;
-    if let Some(ir_listener) = ir.udp.iter().find(|candidate| candidate.core.name == listener)
+    if let Some(ir_listener) = context.udp_listener(ir_key, listener)
         && let Some(served) = &ir_listener.route
         && served.name != route.name
     {
@@ -228,8 +233,14 @@ fn record_udp(ir: &Xds, listener: &str, route: &UdpRoute, matches: &mut Shadowed
 }
 
 /// Records the server names of a TLS or TCP `route` for which `listener` serves another route.
-fn record_tcp(ir: &Xds, listener: &str, route: &TcpRoute, matches: &mut ShadowedMatches) {
-    let ir_listener = ir.tcp.iter().find(|candidate| candidate.core.name == listener);
+fn record_tcp(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    listener: &str,
+    route: &TcpRoute,
+    matches: &mut ShadowedMatches,
+) {
+    let ir_listener = context.tcp_listener(ir_key, listener);
     let served: &[TcpRoute] = ir_listener.map_or(&[], |ir_listener| &ir_listener.routes);
 
     let Some(names) = server_names(route) else {
@@ -242,11 +253,18 @@ fn record_tcp(ir: &Xds, listener: &str, route: &TcpRoute, matches: &mut Shadowed
         }
         return;
     };
+    let first_by_name = context.memo.get(listener, || {
+        let mut first_by_name: BTreeMap<String, usize> = BTreeMap::new();
+        for (position, other) in served.iter().enumerate() {
+            for name in server_names(other).unwrap_or_default() {
+                first_by_name.entry(name.clone()).or_insert(position);
+            }
+        }
+        first_by_name
+    });
     for name in names {
         matches.total += 1;
-        let first = served
-            .iter()
-            .find(|other| server_names(other).unwrap_or_default().contains(name));
+        let first = first_by_name.get(name).and_then(|position| served.get(*position));
         if let Some(first) = first
             && first.name != route.name
         {

@@ -1,5 +1,7 @@
 //! Layer 3: whether an object's resources are in the served snapshot, and whether that snapshot is the latest.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use gateway_evidence::live::MaybeKnown;
 use gateway_findings::catalogue;
 use gateway_findings::problem::{LayerResult, Problem};
@@ -10,16 +12,20 @@ use gateway_xds::{FAILED_CLOSED, FAILED_OPEN, XdsProblem, without_hashes};
 
 use super::delivery::why_unpublished;
 use crate::facts::ExplainContext;
-use crate::facts::provenance::{GeneratedResources, Provenance};
+use crate::facts::provenance::GeneratedResources;
+use crate::indexes::host_routes::prefixes_of;
+use crate::indexes::resource_sets::{ResourceSet, ResourceSets};
 use crate::root_cause::blame_fleet;
 
 /// The snapshot layer for the resources generated from `subject`.
-pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> LayerResult {
+pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &ResourceSets) -> LayerResult {
     let mut problems = Vec::new();
     let mut summaries = Vec::new();
+    let mut blamed = 0;
     for (ir_key, generated) in provenance {
         problems.extend(unpublished_snapshot(context, ir_key, subject));
-        blame_fleet(context, subject, ir_key, generated, &mut problems);
+        blame_fleet(context, subject, ir_key, generated, problems.iter_mut().skip(blamed));
+        blamed = problems.len();
         problems.extend(unbuilt_parts(context, ir_key, generated, subject));
         let table = match context.table(ir_key) {
             Ok(table) => table,
@@ -30,7 +36,8 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
         if problems.is_empty() {
             problems.extend(missing_resources(context, ir_key, table, generated, subject));
         }
-        summaries.push(format!("{}: {}", table.version(), describe_resources(generated)));
+        let resources = generated.memo.once(|| describe_resources(generated));
+        summaries.push(format!("{}: {resources}", table.version()));
     }
 
     match problems.iter().find(|problem| problem.severity == Severity::Error) {
@@ -48,23 +55,22 @@ fn missing_resources(
     context: &ExplainContext<'_>,
     ir_key: &str,
     table: &XdsResources,
-    generated: &GeneratedResources,
+    generated: &ResourceSet,
     subject: &ReportedObject,
 ) -> Option<Problem> {
-    let missing: Vec<String> = generated
-        .resources()
-        .filter(|(kind, name)| table.of(*kind).get(name).is_none())
-        .map(|(kind, name)| format!("{} {}", kind.label(), without_hashes(name)))
-        .collect();
+    let missing = generated.memo.once(|| {
+        let missing = generated
+            .resources()
+            .filter(|(kind, name)| table.of(*kind).get(name).is_none());
+        list(
+            missing.map(|(kind, name)| format!("{} {}", kind.label(), without_hashes(name))),
+            "and",
+        )
+    });
     if missing.is_empty() {
         return None;
     }
-
-    let mut cause = format!(
-        "the snapshot {} of {ir_key} is missing {}",
-        table.version(),
-        list(&missing, "and")
-    );
+    let mut cause = format!("the snapshot {} of {ir_key} is missing {missing}", table.version());
     if let Some(reason) = why_unpublished(context, ir_key) {
         cause = format!("{cause}: {reason}");
     }
@@ -135,46 +141,79 @@ fn why_out_of_date(context: &ExplainContext<'_>, ir_key: &str) -> Option<String>
     context.outcome.snapshots.get(ir_key)?.stale_reason()
 }
 
-/// Problems for the parts of the IR among `generated` that couldn't be translated to Envoy resources.
+/// Problems for the parts of the IR that couldn't be translated to Envoy resources, and that are about `subject` or
+/// about one of the resources `generated` from it.
 fn unbuilt_parts(
     context: &ExplainContext<'_>,
     ir_key: &str,
-    generated: &GeneratedResources,
+    generated: &ResourceSet,
     subject: &ReportedObject,
 ) -> Vec<Problem> {
-    let Some(snapshot) = context.outcome.snapshots.get(ir_key) else {
+    let snapshot = context.outcome.snapshots.get(ir_key);
+    let Some(snapshot) = snapshot.filter(|snapshot| !snapshot.problems.is_empty()) else {
         return Vec::new();
     };
-    snapshot
-        .problems
-        .iter()
-        .filter(|unbuilt| concerns(unbuilt, generated, subject))
-        .map(|unbuilt| not_built(subject, unbuilt))
-        .collect()
+    let index = context.memo.get(ir_key, || UnbuiltParts::new(&snapshot.problems));
+    let of_resources = generated.memo.once(|| index.of_resources(generated));
+
+    let mut positions = BTreeSet::clone(&of_resources);
+    positions.extend(index.below(&subject.key()));
+    positions.extend(index.below(&format!("{}/{}", subject.kind.to_lowercase(), subject.key())));
+    let unbuilt = positions
+        .into_iter()
+        .filter_map(|position| snapshot.problems.get(position));
+    unbuilt.map(|unbuilt| not_built(subject, unbuilt)).collect()
 }
 
-/// Whether `unbuilt` is about `subject`, or about one of the resources `generated` from it.
-fn concerns(unbuilt: &XdsProblem, generated: &GeneratedResources, subject: &ReportedObject) -> bool {
-    // A listener that can't be built has the name of its route configuration, which starts with its Gateway's.
-    let mut names = generated.route_configurations.iter().chain(&generated.listeners);
-    if names.any(|name| *without_hashes(name) == *unbuilt.object) {
-        return true;
+/// The positions of the problems of a snapshot, by the names that they are about.
+#[derive(Default)]
+struct UnbuiltParts {
+    by_object: BTreeMap<String, Vec<usize>>,
+    /// By each failed resource, and by the start of its name before each slash.
+    by_ancestor: BTreeMap<String, Vec<usize>>,
+}
+
+impl UnbuiltParts {
+    fn new(problems: &[XdsProblem]) -> Self {
+        let mut index = Self::default();
+        for (position, unbuilt) in problems.iter().enumerate() {
+            let object: &str = &unbuilt.object;
+            index.by_object.entry(object.to_owned()).or_default().push(position);
+
+            // The failure of an extension server is on that server. `XdsProblem` has the resource only in its message.
+            let mut failed = vec![object];
+            if [FAILED_OPEN, FAILED_CLOSED].contains(&unbuilt.feature) {
+                failed.extend(unbuilt.message.split([' ', ':', ',', ';']));
+            }
+            for ancestor in failed.into_iter().flat_map(prefixes_of) {
+                index.by_ancestor.entry(ancestor.to_owned()).or_default().push(position);
+            }
+        }
+        index
     }
-    // The failure of an extension server is on that server. `XdsProblem` has the resource only in its message.
-    let mut failed = vec![&*unbuilt.object];
-    if [FAILED_OPEN, FAILED_CLOSED].contains(&unbuilt.feature) {
-        failed.extend(unbuilt.message.split([' ', ':', ',', ';']));
+
+    fn about(&self, name: &str) -> &[usize] {
+        self.by_object.get(name).map(Vec::as_slice).unwrap_or_default()
     }
-    let is_below = |name: &str| {
-        let mut rests = failed.iter().filter_map(|resource| resource.strip_prefix(name));
-        rests.any(|rest| rest.is_empty() || rest.starts_with('/'))
-    };
-    let own_names = [
-        subject.key(),
-        format!("{}/{}", subject.kind.to_lowercase(), subject.key()),
-    ];
-    own_names.iter().chain(&generated.clusters).any(|name| is_below(name))
-        || generated.routes.contains(&*unbuilt.object)
+
+    fn below(&self, name: &str) -> &[usize] {
+        self.by_ancestor.get(name).map(Vec::as_slice).unwrap_or_default()
+    }
+
+    fn of_resources(&self, generated: &GeneratedResources) -> BTreeSet<usize> {
+        let mut positions = BTreeSet::new();
+        // A listener that can't be built has the name of its route configuration, which starts with its Gateway's.
+        for name in generated.route_configurations.iter().chain(&generated.listeners) {
+            positions.extend(self.about(without_hashes(name)));
+        }
+        for name in &generated.clusters {
+            positions.extend(self.below(name));
+        }
+        for name in &generated.routes {
+            positions.extend(self.about(name));
+        }
+        positions
+    }
 }
 
 /// The problem for a part of the IR that couldn't be translated.

@@ -9,7 +9,7 @@ use gateway_findings::problem::Problem;
 use gateway_translate::decision::{RouteFragment, RouteKind};
 
 use crate::facts::ExplainContext;
-use crate::facts::sources::remark_problem;
+use crate::facts::sources::{remark_problem, unknown_field};
 
 /// A problem for each HTTPRoute rule whose backends get no traffic, unless a filter responds instead.
 pub(super) fn rules_without_traffic(context: &ExplainContext<'_>, route: &RouteFragment) -> Vec<Problem> {
@@ -42,7 +42,7 @@ fn no_backend_problem(context: &ExplainContext<'_>, route: &RouteFragment, index
     let path = format!("spec.rules[{index}]");
 
     // An unknown field may be a misspelling of the one that names the backends.
-    if let Some(unknown) = context.sources.unknown_field(route.kind.kind(), &route.key, &path) {
+    if let Some(unknown) = unknown_field(context, &subject, &path) {
         return Problem {
             cause: cause.to_owned(),
             ..remark_problem(catalogue::RULE_NOT_USED, unknown, &subject)

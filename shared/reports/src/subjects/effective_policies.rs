@@ -10,7 +10,7 @@ use gateway_findings::report::EffectivePolicy;
 use gateway_redaction as redaction;
 use gateway_translate::decision::{ListenerDecision, ParentOutcome, RouteFragment};
 use gateway_translate::engine::assembly::RouteId;
-use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
+use gateway_translate::fleets::fleet::{Fleet, GatewayContext, ListenerContext};
 use gateway_translate::parent::Parent;
 use gateway_translate::policies::attachment::applied::KINDS;
 use gateway_translate::policies::attachment::apply::merge;
@@ -76,11 +76,18 @@ fn places_in_route<'t>(context: &ExplainContext<'t>, route: &RouteId) -> PlacesB
 /// The policies that apply to the listeners of a Gateway or ListenerSet.
 fn places_in_parent<'t>(context: &ExplainContext<'t>, kind: ExplainKind, key: &ObjectKey) -> PlacesByPolicy<'t> {
     let mut places = PlacesByPolicy::new();
-    for (gateway, listener) in all_listeners(context) {
-        if listener.parent.key != *key || listener.parent.kind.kind() != kind.kind() {
-            continue;
-        }
-        for applied in listener_policies(context, gateway, listener) {
+    let (parent, gateway) = if kind == ExplainKind::ListenerSet {
+        let set = context.outcome.resources.listener_sets().get(key);
+        (Parent::listener_set(key.clone()), set.and_then(|set| set.gateway()))
+    } else {
+        (Parent::gateway(key.clone()), Some(key.clone()))
+    };
+    let Some(gateway) = gateway.and_then(|gateway| context.gateway(&gateway)) else {
+        return places;
+    };
+    for listener in context.listeners_of(gateway, &parent) {
+        let patches = patch_policies(context, gateway, listener);
+        for applied in listener_policies(context, gateway, listener).into_iter().chain(patches) {
             places
                 .entry(applied)
                 .or_default()
@@ -94,7 +101,12 @@ fn places_in_parent<'t>(context: &ExplainContext<'t>, kind: ExplainKind, key: &O
 fn places_of_policy<'t>(context: &ExplainContext<'t>, policy: &RawId) -> PlacesByPolicy<'t> {
     let mut places = PlacesByPolicy::new();
     for (gateway, listener) in all_listeners(context) {
-        for applied in listener_policies(context, gateway, listener) {
+        let of_listener = if policy.kind == RawKind::EnvoyPatchPolicy {
+            patch_policies(context, gateway, listener)
+        } else {
+            listener_policies(context, gateway, listener)
+        };
+        for applied in of_listener {
             if applied.involves(policy) {
                 let place = format!("listener {} of {}", listener.listener.name, listener.parent);
                 places.entry(applied).or_default().insert(place);
@@ -147,10 +159,9 @@ pub(crate) fn id_of_listener(
     listener: &ListenerContext,
     kind: RawKind,
 ) -> Option<RawId> {
-    listener_policies(context, gateway, listener)
+    attached_policies(context, gateway, listener, kind)
         .into_iter()
-        .map(|applied| applied.policy)
-        .find(|id| id.kind == kind)
+        .next()
         .cloned()
 }
 
@@ -161,76 +172,87 @@ pub(crate) fn ids_covering_listener(
     listener: &ListenerContext,
     kind: RawKind,
 ) -> Vec<RawId> {
-    let attached = attached_policies(context, gateway, listener);
-    attached
+    attached_policies(context, gateway, listener, kind)
         .into_iter()
-        .map(|(_, id)| id)
-        .filter(|id| id.kind == kind)
         .cloned()
         .collect()
 }
 
-/// The policies that apply to a listener: the most specific of each kind, and all that patch its fleet.
+/// The most specific policy of each kind that applies to a listener, apart from patches.
 fn listener_policies<'t>(
     context: &ExplainContext<'t>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
 ) -> Vec<AppliedPolicy<'t>> {
-    let attached = attached_policies(context, gateway, listener);
-    let of_kind = |kind: RawKind| attached.iter().map(|(_, id)| *id).filter(move |id| id.kind == kind);
-
     let mut applied = Vec::new();
     for kind in KINDS.into_iter().chain([RawKind::ClientTrafficPolicy]) {
-        if let Some(closest) = of_kind(kind).next() {
+        let attached = attached_policies(context, gateway, listener, kind);
+        if let Some(&closest) = attached.first() {
             applied.push(AppliedPolicy {
                 policy: closest,
                 merged_with: None,
-                overrides: of_kind(kind).filter(|other| *other != closest).collect(),
+                overrides: attached.into_iter().filter(|other| *other != closest).collect(),
             });
         }
     }
-    applied.extend(of_kind(RawKind::EnvoyPatchPolicy).map(unmerged));
     applied
 }
 
-/// What a policy that covers a listener is attached to, the most specific target first.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum AttachmentLevel {
-    Listener,
-    /// The Gateway or ListenerSet that declares the listener.
-    Parent,
-    /// The Gateway of the listener's ListenerSet.
-    Gateway,
+/// The EnvoyPatchPolicies that cover a listener. All of them apply.
+fn patch_policies<'t>(
+    context: &ExplainContext<'t>,
+    gateway: &GatewayContext,
+    listener: &ListenerContext,
+) -> Vec<AppliedPolicy<'t>> {
+    let attached = attached_policies(context, gateway, listener, RawKind::EnvoyPatchPolicy);
+    attached.into_iter().map(unmerged).collect()
 }
 
-/// The policies that cover a listener, the most specific first.
+/// The positions of a fleet's decisions about the policies of one kind, by their target and its section.
+type DecisionsByTarget = BTreeMap<(Parent, Option<String>), Vec<usize>>;
+
+fn decisions_by_target(fleet: &Fleet) -> BTreeMap<RawKind, DecisionsByTarget> {
+    let mut by_kind: BTreeMap<RawKind, DecisionsByTarget> = BTreeMap::new();
+    for (position, decision) in fleet.policies.iter().enumerate() {
+        if holds_target(decision)
+            && !decision.is_partial
+            && let Some(target) = Parent::from_reference(&decision.ancestor, "")
+        {
+            let of_kind = by_kind.entry(decision.policy.kind).or_default();
+            let section = decision.ancestor.section_name.clone();
+            of_kind.entry((target, section)).or_default().push(position);
+        }
+    }
+    by_kind
+}
+
+/// The policies of `kind` that cover a listener, the most specific first: those on the listener, on the Gateway or
+/// ListenerSet that declares it, and on the Gateway of that ListenerSet.
 fn attached_policies<'t>(
     context: &ExplainContext<'t>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
-) -> BTreeSet<(AttachmentLevel, &'t RawId)> {
-    let mut attached = BTreeSet::new();
+    kind: RawKind,
+) -> Vec<&'t RawId> {
+    let mut attached = Vec::new();
     let Some(fleet) = context.outcome.translation.fleets.get(&gateway.ir_key) else {
         return attached;
     };
-    let whole_gateway = Parent::gateway(gateway.gateway.key());
+    let by_kind = context.memo.get(&gateway.ir_key, || decisions_by_target(fleet));
+    let Some(by_target) = by_kind.get(&kind) else {
+        return attached;
+    };
 
-    for decision in &fleet.policies {
-        if !holds_target(decision) || decision.is_partial {
-            continue;
-        }
-        let Some(target) = Parent::from_reference(&decision.ancestor, "") else {
-            continue;
-        };
-        let level = match &decision.ancestor.section_name {
-            Some(section) if target == listener.parent && *section == listener.listener.name => {
-                AttachmentLevel::Listener
-            }
-            None if target == listener.parent => AttachmentLevel::Parent,
-            None if target == whole_gateway => AttachmentLevel::Gateway,
-            _ => continue,
-        };
-        attached.insert((level, &decision.policy));
+    let mut targets = vec![
+        (listener.parent.clone(), Some(listener.listener.name.clone())),
+        (listener.parent.clone(), None),
+        (Parent::gateway(gateway.gateway.key()), None),
+    ];
+    targets.dedup();
+    for positions in targets.iter().filter_map(|target| by_target.get(target)) {
+        let decisions = positions.iter().filter_map(|position| fleet.policies.get(*position));
+        let ids: BTreeSet<&RawId> = decisions.map(|decision| &decision.policy).collect();
+        attached.extend(ids);
     }
     attached
 }
@@ -242,11 +264,11 @@ fn route_policies<'t>(context: &ExplainContext<'t>, route: &'t RouteFragment) ->
         let ParentOutcome::Ours { gateway, listeners, .. } = &parent.outcome else {
             continue;
         };
-        let Some(gateway) = context.outcome.translation.gateway(gateway) else {
+        let Some(gateway) = context.gateway(gateway) else {
             continue;
         };
         for decision in listeners.iter().filter(|decision| decision.is_attached()) {
-            let Some(listener) = gateway.listener(&decision.ir_name) else {
+            let Some(listener) = context.listener(gateway, &decision.ir_name) else {
                 continue;
             };
             let place = format!("{}:{}", listener.parent.key, decision.listener);

@@ -12,6 +12,7 @@ use gateway_findings::words::{count, list};
 
 use crate::facts::extension_uses::HookCall;
 use crate::facts::{ExplainContext, provenance};
+use crate::indexes::resource_sets;
 use crate::layers::snapshot::not_built;
 
 /// The placeholder for a Route when the caller may see the object but not the Routes that refer to it.
@@ -42,13 +43,11 @@ pub(super) fn referring_rules(context: &ExplainContext<'_>, object: &RawObject) 
         .iter()
         .map(|reference| describe_gateway(context, &reference.gateway));
 
-    let mut places = Vec::new();
-    for place in rules.chain(gateways) {
-        if !places.contains(&place) {
-            places.push(place);
-        }
-    }
-    places
+    let mut seen = BTreeSet::new();
+    rules
+        .chain(gateways)
+        .filter(|place| seen.insert(place.clone()))
+        .collect()
 }
 
 /// The rule that the IR route `name` is generated from, as far as the caller may see it.
@@ -121,7 +120,7 @@ pub(super) fn ir_layer(context: &ExplainContext<'_>, object: &RawObject, subject
 /// The IR layer of an object that no request has included.
 fn unsent_layer(context: &ExplainContext<'_>, object: &RawObject, subject: &ReportedObject) -> LayerResult {
     // Some requests are only sent once others have been answered.
-    for ir_key in provenance::fleets_of(context, object) {
+    for ir_key in resource_sets::fleets_of(context, object) {
         if let Some(snapshot) = context.outcome.snapshots.get(&ir_key)
             && let Some(request) = snapshot.open.first()
         {

@@ -1,8 +1,10 @@
 //! Says whether a Gateway has filter slots, and whether a patch ends them. That is evidence, and never a problem.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{RawId, RawKind};
 use gateway_findings::report::Fact;
 use gateway_findings::words::proxies;
@@ -15,6 +17,10 @@ const EFFECT: &str = "most edits of a policy drain a listener";
 
 /// The facts for a Gateway of the fleet `ir_key`. None if it serves no HTTP.
 pub(super) fn of_fleet(context: &ExplainContext<'_>, ir_key: &str) -> Vec<Fact> {
+    context.memo.get(ir_key, || describe_slots(context, ir_key)).to_vec()
+}
+
+fn describe_slots(context: &ExplainContext<'_>, ir_key: &str) -> Vec<Fact> {
     let ir = context.outcome.translation.xds.get(ir_key);
     if !context.is_of_agent() || ir.is_none_or(|ir| ir.http.is_empty()) {
         return Vec::new();
@@ -60,12 +66,19 @@ pub(super) fn of_patch(context: &ExplainContext<'_>, id: &RawId) -> Option<Fact>
     if !context.is_of_agent() || id.kind != RawKind::EnvoyPatchPolicy {
         return None;
     }
-    let fleets = context.outcome.translation.xds.values();
-    let mut policies = fleets.flat_map(|ir| &ir.envoy_patch_policies);
-    let policy = policies.find(|policy| {
-        let status = &policy.status;
-        *status.namespace == *id.key.namespace && *status.name == *id.key.name
-    })?;
+    let fleets = &context.outcome.translation.xds;
+    let places = context.memo.once(|| {
+        let mut places: BTreeMap<ObjectKey, (Arc<str>, usize)> = BTreeMap::new();
+        for (ir_key, ir) in fleets {
+            for (position, policy) in ir.envoy_patch_policies.iter().enumerate() {
+                let key = ObjectKey::new(&policy.status.namespace, &policy.status.name);
+                places.entry(key).or_insert_with(|| (Arc::clone(ir_key), position));
+            }
+        }
+        places
+    });
+    let (ir_key, position) = places.get(&id.key)?;
+    let policy = fleets.get(ir_key)?.envoy_patch_policies.get(*position)?;
     let index = patch_that_ends_slots(policy)?;
     let cause = NoSlots::Patch { policy: None, index };
     let text = format!(

@@ -16,7 +16,8 @@ use gateway_translate::parent::{Parent, ParentKind};
 
 use super::filter_slots;
 use crate::checks::{certificate, extensions};
-use crate::facts::{ExplainContext, manifest_of, provenance, value_at};
+use crate::facts::{ExplainContext, manifest_of, value_at};
+use crate::indexes::resource_sets;
 use crate::layers::attachment::conflict_problem;
 use crate::layers::intermediate::describe_fleets;
 use crate::layers::intermediate::policy_fault::fail_closed_problem;
@@ -28,7 +29,7 @@ use crate::layers::{delivery, patches, snapshot, traffic};
 pub(crate) fn layers(context: &ExplainContext<'_>, gateway: &Gateway) -> Vec<LayerResult> {
     let key = gateway.key();
     let subject = context.subject("Gateway", &key);
-    let gateway_context = context.outcome.translation.gateway(&key).map(Arc::as_ref);
+    let gateway_context = context.gateway(&key).map(Arc::as_ref);
 
     let mut ir_keys = Vec::new();
     let ir = match gateway_context {
@@ -39,10 +40,10 @@ pub(crate) fn layers(context: &ExplainContext<'_>, gateway: &Gateway) -> Vec<Lay
         None => LayerResult::unknown(LayerName::Ir, "this controller doesn't manage it"),
     };
 
-    let provenance = provenance::of_fleets(context, &ir_keys);
+    let provenance = resource_sets::of_fleets(context, &ir_keys);
     let mut snapshot = snapshot::layer(context, &subject, &provenance);
     for ir_key in &ir_keys {
-        patches::add_unapplied(context, ir_key, &mut snapshot, |scope| scope.has_gateway(&key));
+        patches::add_for_gateway(context, ir_key, &key, &mut snapshot);
         if snapshot.verdict == Verdict::Yes {
             snapshot.evidence.extend(filter_slots::of_fleet(context, ir_key));
         }
@@ -71,7 +72,7 @@ fn attachment(
         let summary = format!("Gateway {key} can't be used");
         return LayerResult::no(LayerName::Attachment, summary, vec![failed_gateway(context, &key)]);
     }
-    let listeners = gateway_context.listeners_of(&gateway_context.parent());
+    let listeners = context.listeners_of(gateway_context, &gateway_context.parent());
     if let Some(layer) = conflict_layer(context, &key, listeners) {
         return layer;
     }
@@ -149,7 +150,10 @@ fn infra_faults(context: &ExplainContext<'_>, gateway_context: &GatewayContext) 
     let manifest = object.map(|object| manifest_of(&**object)).unwrap_or_default();
 
     let mut problems = Vec::new();
-    for fault in infra::faults::render_errors(&fleet.infra, &outcome.config) {
+    let faults = context.memo.get(&fleet.ir_key, || {
+        infra::faults::render_errors(&fleet.infra, &outcome.config)
+    });
+    for fault in faults.iter() {
         let path = fault.path.to_string();
         let path = path.trim_start_matches("proxy.config.");
         let cause = format!("{path}: {}; {consequence}", fault.message);
@@ -202,10 +206,13 @@ fn weak_oidc_cookies(context: &ExplainContext<'_>, gateway_context: &GatewayCont
     let translation = &context.outcome.translation;
     let proxy = gateway_context.envoy_proxy.as_ref()?;
     let fleet = translation.fleets.get(&gateway_context.ir_key)?;
-    if !uses_oidc(translation.xds.get(&gateway_context.ir_key)?) {
+    let ir = translation.xds.get(&gateway_context.ir_key)?;
+    if !*context.memo.get(&fleet.ir_key, || uses_oidc(ir)) {
         return None;
     }
-    let missing = infra::faults::unsafe_oidc_keys(&fleet.infra, &context.outcome.config);
+    let missing = context.memo.get(&fleet.ir_key, || {
+        infra::faults::unsafe_oidc_keys(&fleet.infra, &context.outcome.config)
+    });
     if missing.is_empty() {
         return None;
     }
@@ -249,7 +256,7 @@ pub(super) fn listener_problems(
         }
     }
     problems.extend(faults(context, gateway, listener));
-    if let Some(gateway_context) = context.outcome.translation.gateway(gateway) {
+    if let Some(gateway_context) = context.gateway(gateway) {
         problems.extend(certificate::listener_problem(context, gateway_context, listener));
         problems.extend(certificate::expiry::listener_problems(
             context,
@@ -306,7 +313,7 @@ pub(super) fn ir_layer(
 fn ir_problems(context: &ExplainContext<'_>, gateway_context: &GatewayContext, parent: &Parent) -> Vec<Problem> {
     let key = gateway_context.gateway.key();
     let mut problems = Vec::new();
-    for listener in gateway_context.listeners_of(parent) {
+    for listener in context.listeners_of(gateway_context, parent) {
         problems.extend(listener_problems(context, &key, listener));
     }
     if parent.kind == ParentKind::Gateway {

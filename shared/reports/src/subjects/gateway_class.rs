@@ -1,6 +1,6 @@
 //! A GatewayClass, layer by layer: is it ours and accepted, and then all its fleets together.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
 use gateway_api::gateway_api::gateway_class::GatewayClass;
 use gateway_api::kubernetes::metadata::Object as _;
@@ -9,7 +9,8 @@ use gateway_findings::problem::LayerResult;
 use gateway_findings::report::{LayerName, ReportedObject};
 use gateway_findings::words::count;
 
-use crate::facts::{ExplainContext, files_only_layer, provenance};
+use crate::facts::{ExplainContext, files_only_layer};
+use crate::indexes::resource_sets;
 use crate::layers::intermediate::describe_fleets;
 use crate::layers::parent_fault::refused_class;
 use crate::layers::{delivery, snapshot, traffic};
@@ -20,11 +21,7 @@ pub(crate) fn layers(context: &ExplainContext<'_>, class: &GatewayClass) -> Vec<
     let subject = context.subject("GatewayClass", &key);
     let attachment = attachment_layer(context, class, &subject);
 
-    let fleets = context.outcome.translation.fleets.values();
-    let ir_keys: Vec<Arc<str>> = fleets
-        .filter(|fleet| *fleet.class == *key.name)
-        .map(|fleet| Arc::clone(&fleet.ir_key))
-        .collect();
+    let ir_keys = context.fleets_of_class(&key.name);
     if ir_keys.is_empty() {
         let mut layers = vec![attachment];
         layers.extend(
@@ -36,7 +33,7 @@ pub(crate) fn layers(context: &ExplainContext<'_>, class: &GatewayClass) -> Vec<
         return layers;
     }
 
-    let provenance = provenance::of_fleets(context, &ir_keys);
+    let provenance = resource_sets::of_fleets(context, &ir_keys);
     vec![
         attachment,
         LayerResult::yes(LayerName::Ir, describe_fleets(context, &ir_keys)),
@@ -69,10 +66,14 @@ fn attachment_layer(context: &ExplainContext<'_>, class: &GatewayClass, subject:
         );
     }
 
-    let gateways = context.outcome.resources.gateways().iter();
-    let users = gateways
-        .filter(|gateway| gateway.spec.gateway_class_name == name)
-        .count();
+    let by_class = context.memo.once(|| {
+        let mut by_class: BTreeMap<String, usize> = BTreeMap::new();
+        for gateway in context.outcome.resources.gateways().iter() {
+            *by_class.entry(gateway.spec.gateway_class_name.clone()).or_default() += 1;
+        }
+        by_class
+    });
+    let users = by_class.get(name).copied().unwrap_or_default();
     LayerResult::yes(
         LayerName::Attachment,
         format!("accepted, used by {}", count(users, "Gateway")),

@@ -7,7 +7,8 @@ use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
 use super::gateway::listener_problems;
 use crate::direct::reconcile;
-use crate::facts::{ExplainContext, provenance, suppression};
+use crate::facts::{ExplainContext, suppression};
+use crate::indexes::resource_sets;
 use crate::layers::attachment::conflict_problem;
 use crate::layers::{delivery, patches, snapshot, traffic};
 
@@ -29,11 +30,9 @@ pub fn layers(context: &ExplainContext<'_>, gateway: &GatewayContext, listener: 
         },
     };
 
-    let provenance = provenance::of_listener(context, gateway, listener);
+    let provenance = resource_sets::of_listener(context, gateway, listener);
     let mut snapshot = snapshot::layer(context, &subject, &provenance);
-    patches::add_unapplied(context, &gateway.ir_key, &mut snapshot, |scope| {
-        scope.has_listener(&listener.ir_name)
-    });
+    patches::add_for_listeners(context, &gateway.ir_key, std::slice::from_ref(listener), &mut snapshot);
     let layers = vec![
         attachment,
         ir,

@@ -11,7 +11,8 @@ use gateway_findings::words::count;
 use gateway_translate::parent::Parent;
 
 use super::gateway::{conflict_layer, ir_layer};
-use crate::facts::{ExplainContext, provenance};
+use crate::facts::ExplainContext;
+use crate::indexes::resource_sets;
 use crate::layers::parent_fault::unattached_set;
 use crate::layers::{delivery, patches, snapshot, traffic};
 
@@ -22,28 +23,23 @@ pub(crate) fn layers(context: &ExplainContext<'_>, set: &ListenerSet) -> Vec<Lay
         return unattached_layers(summary, vec![problem]);
     }
     // `unattached_set` reports every set that has no translated Gateway.
-    let Some(gateway_context) = set
-        .gateway()
-        .and_then(|gateway| context.outcome.translation.gateway(&gateway))
-    else {
+    let Some(gateway_context) = set.gateway().and_then(|gateway| context.gateway(&gateway)) else {
         return unattached_layers(String::new(), Vec::new());
     };
 
     let subject = context.subject(ListenerSet::KIND, &key);
     let parent = Parent::listener_set(key);
     let gateway = gateway_context.gateway.key();
-    let listeners = gateway_context.listeners_of(&parent);
+    let listeners = context.listeners_of(gateway_context, &parent);
     let attachment = conflict_layer(context, &gateway, listeners).unwrap_or_else(|| {
         let summary = format!("{gateway}, {}", count(listeners.len(), "listener"));
         LayerResult::yes(LayerName::Attachment, summary)
     });
 
     let ir_keys = [Arc::clone(&gateway_context.ir_key)];
-    let provenance = provenance::of_fleets(context, &ir_keys);
+    let provenance = resource_sets::of_fleets(context, &ir_keys);
     let mut snapshot = snapshot::layer(context, &subject, &provenance);
-    patches::add_unapplied(context, &gateway_context.ir_key, &mut snapshot, |scope| {
-        listeners.iter().any(|listener| scope.has_listener(&listener.ir_name))
-    });
+    patches::add_for_listeners(context, &gateway_context.ir_key, listeners, &mut snapshot);
     vec![
         attachment,
         ir_layer(context, gateway_context, &parent, &ir_keys),

@@ -1,11 +1,14 @@
 //! Explains a policy or extension resource: what it is attached to, what fails closed because of it, and what has no
 //! effect.
 
+use std::collections::BTreeSet;
+
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::gateway_api::references::ParentReference;
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{RawKind, RawObject};
 use gateway_findings::catalogue;
-use gateway_findings::fix::{Fix, candidates};
+use gateway_findings::fix::Fix;
 use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{LayerName, ReportedObject, Severity};
@@ -19,9 +22,11 @@ use gateway_xds::table::ResourceType;
 
 use super::{extension, filter_slots, target};
 use crate::checks;
-use crate::facts::{ExplainContext, provenance, sources, value_at};
+use crate::facts::{ExplainContext, sources, value_at};
+use crate::indexes::names::NameIndex;
+use crate::indexes::resource_sets;
 use crate::layers::intermediate::policy_fault::{diagnostic_problem, problem_type};
-use crate::layers::{delivery, remedy, snapshot, traffic};
+use crate::layers::{delivery, patches, remedy, snapshot, traffic};
 
 /// The first place that `object` is attached to, and its layers.
 pub(crate) fn layers(context: &ExplainContext<'_>, object: &RawObject) -> (String, Vec<LayerResult>) {
@@ -37,7 +42,7 @@ pub(crate) fn layers(context: &ExplainContext<'_>, object: &RawObject) -> (Strin
         .problems
         .extend(target::missing_targets(context, &subject, object, effect));
 
-    let provenance = provenance::of_policy(context, object);
+    let provenance = resource_sets::of_policy(context, object);
     let mut snapshot =
         patch_layer(context, &subject, object).unwrap_or_else(|| snapshot::layer(context, &subject, &provenance));
     snapshot.evidence.extend(filter_slots::of_patch(context, &object.id));
@@ -140,9 +145,9 @@ fn add_warnings(
     problems: &mut Vec<Problem>,
 ) {
     let warnings = decisions(&context.outcome.translation, policy).flat_map(|decision| &decision.warnings);
+    let mut reported: BTreeSet<String> = problems.iter().map(|problem| problem.cause.clone()).collect();
     for warning in warnings {
-        let is_reported = problems.iter().any(|problem| problem.cause == warning.message);
-        if is_reported || warning.reason == reason::DEPRECATED_FIELD {
+        if warning.reason == reason::DEPRECATED_FIELD || !reported.insert(warning.message.clone()) {
             continue;
         }
         let problem = diagnostic_problem(catalogue::POLICY_WARNING, subject, warning);
@@ -156,10 +161,7 @@ fn patch_layer(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &
         name: _,
         namespace: _,
         fault,
-    } = context
-        .outcome
-        .patch_results()
-        .find(|result| result.is_of(&policy.id))?;
+    } = patches::result_of(context, &policy.id)?;
     let Some(fault) = fault else {
         return Some(LayerResult::yes(LayerName::Snapshot, "all its patches are applied"));
     };
@@ -190,24 +192,27 @@ fn similar_resource_fixes(
     let kind = ResourceType::from_type_url(patch.get("type")?.as_str()?)?;
     let written_name = patch.get("name")?.as_str()?;
 
-    let mut served_names: Vec<&str> = Vec::new();
-    for ir_key in provenance::fleets_of(context, policy) {
-        if let Ok(table) = context.table(&ir_key) {
-            served_names.extend(table.of(kind).iter().map(|resource| &*resource.name));
+    let fleets = resource_sets::fleets_of(context, policy);
+    let served = context.memo.get(&(fleets.clone(), kind), || {
+        let mut names = Vec::new();
+        for ir_key in &fleets {
+            if let Ok(table) = context.table(ir_key) {
+                names.extend(table.of(kind).iter().map(|resource| ObjectKey::cluster(&resource.name)));
+            }
         }
-    }
-    let fixes = candidates::for_misspelled(written_name, served_names, |name| {
-        Fix::set(subject, &path, name).did_you_mean(name)
+        NameIndex::new(names)
     });
+    let similar = served.similar(&ObjectKey::cluster(written_name));
+    let fixes = similar.fixes(|name| Fix::set(subject, &path, name).did_you_mean(name));
     if fixes.is_empty() { None } else { Some(fixes) }
 }
 
 /// The layer of a policy that isn't accepted somewhere, with a problem for each thing that is wrong.
 fn rejected_layer(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObject) -> Option<LayerResult> {
     let mut problems: Vec<Problem> = Vec::new();
+    let mut reported = BTreeSet::new();
     for fault in decisions(&context.outcome.translation, policy).flat_map(|decision| &decision.faults) {
-        let is_reported = problems.iter().any(|problem| problem.cause == fault.message);
-        if !is_reported {
+        if reported.insert(&fault.message) {
             let problem = diagnostic_problem(problem_type(fault), subject, fault);
             problems.push(problem.fixes(fixes(context, subject, policy, fault)));
         }

@@ -14,6 +14,7 @@ use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::{age, count, list};
 use gateway_resources::reference_finder::Reference;
+use gateway_translate::decision::ParentDecision;
 use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::status::backend::backend_status;
 
@@ -23,6 +24,7 @@ use crate::checks::certificate::expiry;
 use crate::facts::provenance::{self, GeneratedResources, Provenance};
 use crate::facts::usage::{Usage, Users};
 use crate::facts::{ExplainContext, evidence_scope};
+use crate::indexes::resource_sets;
 use crate::layers::{delivery, snapshot, traffic};
 use crate::traffic::rule::ServedRule;
 
@@ -88,13 +90,14 @@ fn backend_layers(
     if provenance.is_empty() {
         provenance = replaced_clusters(context, subject, users);
     }
+    let resources = resource_sets::own(provenance.clone());
     [
         ir_layer(
             format!("requests are sent to {}", count(*endpoints, "endpoint")),
             problems,
         ),
-        snapshot::layer(context, subject, &provenance),
-        delivery::layer(context, subject, &provenance),
+        snapshot::layer(context, subject, &resources),
+        delivery::layer(context, subject, &resources),
         backend_traffic_layer(context, subject, subject, &provenance, !is_shared),
     ]
 }
@@ -110,7 +113,8 @@ fn replaced_clusters(context: &ExplainContext<'_>, backend: &ReportedObject, use
     });
     let mut replaced = Provenance::new();
     for route in routes {
-        for ir_key in translation.fleets.keys() {
+        let fleets: BTreeSet<&Arc<str>> = route.parents.iter().filter_map(ParentDecision::ir_key).collect();
+        for ir_key in fleets {
             let rules = ServedRule::in_fleet(context, route, ir_key).filter(|rule| rule.has_backend(backend));
             for name in rules.flat_map(|rule| provenance::clusters(rule.ir)) {
                 if context.finds_endpoint_per_request(ir_key, &name) {
@@ -134,7 +138,7 @@ fn configuration_layers(
         .iter()
         .filter_map(|(kind, key)| Some((ExplainKind::of(*kind)?, key.clone())));
     let fleets = evidence_scope::of_objects(context, queried);
-    let provenance = provenance::listeners_and_routes_of(context, fleets.keys());
+    let provenance = resource_sets::listeners_and_routes_of(context, fleets.keys());
     let summary = describe_certificate(object, context.outcome.resources.now())
         .unwrap_or_else(|| format!("used for {}", count(fleets.len(), "fleet")));
     [

@@ -7,6 +7,7 @@ use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 use crate::direct::reconcile;
 use crate::facts::{ExplainContext, provenance, suppression};
 use crate::gaps::{self, GapResponse};
+use crate::indexes::resource_sets;
 use crate::layers::parent_fault::other_controller;
 use crate::layers::{attachment, delivery, intermediate, patches, reference_fault, snapshot, traffic};
 
@@ -87,12 +88,10 @@ pub(crate) fn layers(
     } else {
         intermediate::layer(context, route, parents)
     };
-    let provenance = provenance::of_route(context, parents);
+    let provenance = resource_sets::own(provenance::of_route(context, parents));
     let mut snapshot = snapshot::layer(context, &subject, &provenance);
     for parent in parents {
-        if let ParentOutcome::Ours { ir_key, .. } = &parent.outcome {
-            patches::add_unapplied(context, ir_key, &mut snapshot, |scope| scope.has_route(route, parent));
-        }
+        patches::add_for_route(context, route, parent, &mut snapshot);
     }
     let layers = vec![
         attachment,

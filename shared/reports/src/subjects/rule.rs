@@ -17,6 +17,7 @@ use serde_json::Value;
 use crate::facts::localities::localities;
 use crate::facts::provenance::{self, Provenance};
 use crate::facts::{ExplainContext, files_only_layer};
+use crate::indexes::resource_sets;
 use crate::layers::traffic;
 
 /// The layers of the rule at `index`, given the layers of its whole Route.
@@ -215,7 +216,7 @@ fn clusters_layer(context: &ExplainContext<'_>, subject: &ReportedObject, cluste
     if clusters.values().all(|generated| generated.clusters.is_empty()) {
         return LayerResult::yes(LayerName::Warming, "Envoy responds directly");
     }
-    traffic::layer(context, subject, clusters)
+    traffic::layer(context, subject, &resource_sets::own(clusters.clone()))
 }
 
 /// Whether the rule at `index` of `route` has `problem`. Every rule has one that belongs to none.

@@ -10,6 +10,7 @@ use gateway_findings::report::ReportedObject;
 use serde_json::Value;
 
 use crate::facts::ExplainContext;
+use crate::indexes::names::NameIndex;
 use crate::layers::remedy;
 
 /// A target as written in the policy.
@@ -111,11 +112,11 @@ fn missing_target(
         .at(format!("{path}.name"))
         .fixes(remedy::similar_objects(context, subject, path, names.kind, key));
 
-    let existing = context.outcome.resources.keys(names.kind);
-    let namesakes = context.visible(
-        names.plural,
-        existing.into_iter().filter(|other| other.name == key.name),
-    );
+    let existing = context.memo.get(kind, || {
+        let keys = context.outcome.resources.keys(names.kind);
+        NameIndex::new(context.visible(names.plural, keys.into_iter()))
+    });
+    let namesakes = existing.first_namesakes(&key.name);
     if let Some(namesake) = namesakes.first() {
         let kind = names.kind;
         problem = problem.fix(format!(

@@ -1,6 +1,6 @@
 //! The problems that need no request: backends without a healthy endpoint, and services that are down.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_evidence::cause::Cause;
@@ -16,7 +16,7 @@ use super::rule::{RuleBackend, ServedRule};
 use super::{backends, services};
 use crate::facts::ExplainContext;
 use crate::facts::localities::panic_threshold_in;
-use crate::facts::provenance::clusters;
+use crate::facts::provenance::{clusters, only_cluster};
 use crate::facts::traffic::RuleProblem;
 use crate::layers::endpoints::dead_endpoints;
 
@@ -106,7 +106,7 @@ fn rules_with_down_clusters<'f>(context: &'f ExplainContext<'f>) -> Vec<RuleAtPr
             .map(String::as_str)
             .filter(|name| *name != gateway_xds::EMPTY_CLUSTER && is_down(admin, name))
             .collect();
-        for route in possible_users(context, &down) {
+        for route in possible_users(context, ir_key, &down) {
             for rule in ServedRule::in_fleet(context, route, ir_key) {
                 if uses_any(&rule, &down) {
                     found.push(RuleAtProxy { rule, ir_key, admin });
@@ -117,28 +117,53 @@ fn rules_with_down_clusters<'f>(context: &'f ExplainContext<'f>) -> Vec<RuleAtPr
     found
 }
 
-/// The Routes that may use one of `clusters`.
-pub(super) fn possible_users<'f>(context: &ExplainContext<'f>, clusters: &BTreeSet<&str>) -> Vec<&'f RouteFragment> {
-    let routes = &context.outcome.translation.routes;
+/// The Routes that may use one of `clusters` in the fleet `ir_key`.
+pub(super) fn possible_users<'f>(
+    context: &ExplainContext<'f>,
+    ir_key: &Arc<str>,
+    clusters: &BTreeSet<&str>,
+) -> Vec<&'f RouteFragment> {
     let mut ids = BTreeSet::new();
     for cluster in clusters {
         if BackendCluster::is_name(cluster) {
-            for shared in context
-                .shared_clusters()
-                .values()
-                .filter_map(|fleet| fleet.get(*cluster))
-            {
+            if let Some(shared) = context.shared_cluster(ir_key, cluster) {
                 ids.extend(shared.routes.iter().cloned());
             }
-            continue;
+        } else if let Some((id, _)) = RuleId::parse(cluster) {
+            ids.insert(id);
+        } else {
+            let by_cluster = context.memo.once(|| users_of_other_clusters(context));
+            if let Some(users) = by_cluster.get(&(Arc::clone(ir_key), (*cluster).to_owned())) {
+                ids.extend(users.iter().cloned());
+            }
         }
-        let Some((id, _)) = RuleId::parse(cluster) else {
-            // A cluster that isn't named after a Route may be used by any.
-            return routes.values().map(Arc::as_ref).collect();
-        };
-        ids.insert(id);
     }
+    let routes = &context.outcome.translation.routes;
     ids.iter().filter_map(|id| routes.get(id)).map(Arc::as_ref).collect()
+}
+
+/// The Routes that use each cluster that is named after neither a Route nor a backend, by fleet and cluster.
+fn users_of_other_clusters(context: &ExplainContext<'_>) -> BTreeMap<(Arc<str>, String), BTreeSet<RouteId>> {
+    let mut users: BTreeMap<(Arc<str>, String), BTreeSet<RouteId>> = BTreeMap::new();
+    for (id, route) in &context.outcome.translation.routes {
+        for parent in &route.parents {
+            let Some(ir_key) = parent.ir_key() else { continue };
+            let mut names: Vec<String> = Vec::new();
+            for ir_route in parent.attachments().flat_map(|(_, _, routes)| routes) {
+                names.extend(clusters(ir_route));
+                names.extend(services::for_route(ir_route).into_iter().map(|service| service.cluster));
+            }
+            for (_, layer4) in parent.layer4_routes() {
+                names.extend(layer4.destination().and_then(only_cluster));
+            }
+            for name in names {
+                if !BackendCluster::is_name(&name) && RuleId::parse(&name).is_none() {
+                    users.entry((Arc::clone(ir_key), name)).or_default().insert(id.clone());
+                }
+            }
+        }
+    }
+    users
 }
 
 /// Whether one of the backends or services of `rule` is in one of the clusters `names`.

@@ -245,7 +245,7 @@ impl<'f> ServedRule<'f> {
 
     /// A field of the rule itself.
     pub(crate) fn field(&self, field: &str) -> Option<Setting> {
-        let manifest = self.context.route_manifest(self.route.kind, &self.route.key);
+        let manifest = self.context.shared_route_manifest(self.route.kind, &self.route.key);
         let path = self.path(field);
         Some(Setting {
             object: self.subject(),

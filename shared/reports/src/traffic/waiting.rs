@@ -23,8 +23,10 @@ use crate::facts::ExplainContext;
 use crate::facts::index::route_configurations;
 use crate::facts::localities::object_in_metadata;
 use crate::facts::provenance::GeneratedResources;
+use crate::indexes::memo::address_of;
 
 /// What Envoy waits for, and the fix.
+#[derive(Clone)]
 struct WaitReason {
     what: String,
     fix: &'static str,
@@ -159,7 +161,13 @@ impl WaitingProxy<'_> {
     fn warming_listener(&self) -> Option<Problem> {
         let mut warming = self.generated.listeners.intersection(&self.admin.warming_listeners);
         let name = warming.find(|name| !self.admin.active_listeners.contains(name))?;
-        let reason = listener_wait(self.context, self.table, self.admin, name)?;
+        // It is the same for every Route of the listener.
+        let find_reason = || listener_wait(self.context, self.table, self.admin, name);
+        let reason = self
+            .context
+            .memo
+            .get(&(address_of(self.admin), name.clone()), find_reason);
+        let reason = Option::clone(&reason)?;
         let lead = format!("listener {name} is still warming: it");
         Some(self.problem(catalogue::LISTENER_WARMING, &lead, reason))
     }
@@ -316,7 +324,8 @@ fn listener_wait(
     }
 
     let mut configurations = filter_chains(&listener).flat_map(route_configurations);
-    let Some(missing) = configurations.find(|name| !admin.routes.contains(name)) else {
+    let loaded: BTreeSet<&String> = admin.routes.iter().collect();
+    let Some(missing) = configurations.find(|name| !loaded.contains(name)) else {
         return Some(WaitReason {
             what: "a certificate, or the first download of a Wasm or dynamic module".to_owned(),
             fix: "check that the proxy can reach the servers that the listener's policies name; its log has the errors",

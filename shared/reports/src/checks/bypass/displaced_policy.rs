@@ -12,8 +12,6 @@ use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
-use gateway_ir::tls::TlsConfig;
-use gateway_ir::xds::Xds;
 use gateway_translate::decision::{ListenerDecision, ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::policies::attachment::applied::KINDS;
 use gateway_translate::policies::attachment::apply::merge;
@@ -86,11 +84,8 @@ pub(crate) fn listener_problems(context: &ExplainContext<'_>) -> Vec<Problem> {
     let translation = &context.outcome.translation;
     let mut problems = Vec::new();
     for gateway in translation.fleets.values().flat_map(|fleet| &fleet.gateways) {
-        let Some(xds) = translation.xds.get(&gateway.ir_key) else {
-            continue;
-        };
         for listener in &gateway.listeners {
-            let Some(tls) = terminated_tls(xds, &listener.ir_name) else {
+            let Some(tls) = context.terminated_tls(&gateway.ir_key, &listener.ir_name) else {
                 continue;
             };
             let ids = ids_covering_listener(context, gateway, listener, ClientTrafficPolicy);
@@ -102,14 +97,6 @@ pub(crate) fn listener_problems(context: &ExplainContext<'_>) -> Vec<Problem> {
         }
     }
     problems
-}
-
-fn terminated_tls<'x>(xds: &'x Xds, ir_name: &str) -> Option<&'x TlsConfig> {
-    if let Some(listener) = xds.http.iter().find(|listener| listener.core.name == ir_name) {
-        return listener.tls.as_ref();
-    }
-    let listener = xds.tcp.iter().find(|listener| listener.core.name == ir_name)?;
-    listener.tls.as_ref()
 }
 
 /// The policies of `kind` that are the most specific one for some rule.
@@ -129,8 +116,8 @@ fn inherited_policies(
     kind: RawKind,
 ) -> Vec<RawId> {
     if let ParentOutcome::Ours { gateway, .. } = &parent.outcome
-        && let Some(gateway) = context.outcome.translation.gateway(gateway)
-        && let Some(listener) = gateway.listener(&listener.ir_name)
+        && let Some(gateway) = context.gateway(gateway)
+        && let Some(listener) = context.listener(gateway, &listener.ir_name)
     {
         return ids_covering_listener(context, gateway, listener, kind);
     }

@@ -1,5 +1,7 @@
 //! Routes that attach to all listeners of a Gateway, and so take plain HTTP requests away from its HTTPS redirect.
 
+use std::sync::Arc;
+
 use gateway_api::gateway_api::gateway::listener::ProtocolType;
 use gateway_findings::catalogue::HTTPS_REDIRECT_BYPASSED;
 use gateway_findings::fix::Fix;
@@ -8,10 +10,12 @@ use gateway_findings::words::list;
 use gateway_ir::route::http::HttpRoute;
 use gateway_translate::decision::{ListenerDecision, ParentDecision, RouteFragment};
 use gateway_translate::fleets::fleet::GatewayContext;
+use rustc_hash::FxHashMap;
 
-use crate::checks::paths::{forwards, has_conditions, literal_path, matches_path, matching_domains, routes_of_host};
+use crate::checks::paths::{forwards, has_conditions, literal_path, matching_domains};
 use crate::facts::ExplainContext;
 use crate::facts::provenance::source_object;
+use crate::indexes::host_routes::{first_of, routes_by_host};
 use crate::traffic::rule::ServedRule;
 
 /// Where a CA fetches the answer to an HTTP-01 challenge, over plain HTTP.
@@ -30,20 +34,20 @@ pub(crate) fn problem(
     // In a trace, `parent` has only the listener of the request.
     let whole_parent = route.parents.get(parent.index)?;
     for rule in ServedRule::at_parent(context, route, parent) {
-        if is_https(gateway, rule.listener) || !forwards(rule.ir) || is_acme_challenge(rule.ir) {
+        if is_https(context, gateway, rule.listener) || !forwards(rule.ir) || is_acme_challenge(rule.ir) {
             continue;
         }
-        if has_https_for(gateway, whole_parent, &rule.ir.hostname)
-            && let Some(redirect) = bypassed_redirect(&rule, &gateway.ir_key)
+        if let Some(redirect) = bypassed_redirect(&rule, &gateway.ir_key)
+            && has_https_for(context, gateway, whole_parent, &rule.ir.hostname)
         {
-            return Some(bypass_problem(&rule, redirect, whole_parent, gateway));
+            return Some(bypass_problem(&rule, &redirect, whole_parent, gateway));
         }
     }
     None
 }
 
-fn is_https(gateway: &GatewayContext, decision: &ListenerDecision) -> bool {
-    let listener = gateway.listener(&decision.ir_name);
+fn is_https(context: &ExplainContext<'_>, gateway: &GatewayContext, decision: &ListenerDecision) -> bool {
+    let listener = context.listener(gateway, &decision.ir_name);
     listener.is_some_and(|listener| listener.listener.protocol == ProtocolType::Https)
 }
 
@@ -52,27 +56,48 @@ fn is_acme_challenge(route: &HttpRoute) -> bool {
 }
 
 /// Whether `parent` attaches the Route to an HTTPS listener for `hostname`, or for a part of that wildcard.
-fn has_https_for(gateway: &GatewayContext, parent: &ParentDecision, hostname: &str) -> bool {
+fn has_https_for(
+    context: &ExplainContext<'_>,
+    gateway: &GatewayContext,
+    parent: &ParentDecision,
+    hostname: &str,
+) -> bool {
     let is_within = |name: &String| matching_domains(name).iter().any(|domain| domain == hostname);
     let overlaps = |name: &String| is_within(name) || matching_domains(hostname).contains(name);
     parent
         .attachments()
-        .any(|(listener, hostnames, _)| is_https(gateway, listener) && hostnames.iter().any(overlaps))
+        .any(|(listener, hostnames, _)| is_https(context, gateway, listener) && hostnames.iter().any(overlaps))
 }
 
 /// The HTTPS redirect that matches the requests of `rule` too, unless it takes precedence.
-fn bypassed_redirect<'f>(rule: &ServedRule<'f>, ir_key: &str) -> Option<&'f HttpRoute> {
-    let path = literal_path(rule.ir).unwrap_or("/");
-    let mut is_after_rule = false;
-    for domain in matching_domains(&rule.ir.hostname) {
-        for other in routes_of_host(rule.context, ir_key, &rule.listener.ir_name, &domain) {
-            if redirects_to_https(other) && matches_path(other, path) == Some(true) {
-                return is_after_rule.then_some(other);
-            }
-            is_after_rule = is_after_rule || other.name == rule.ir.name;
-        }
+fn bypassed_redirect(rule: &ServedRule<'_>, ir_key: &str) -> Option<Arc<HttpRoute>> {
+    let memo = &rule.context.memo;
+    let ir_name: &str = &rule.listener.ir_name;
+    let listener = rule.context.http_listener(ir_key, ir_name)?;
+    let redirects = memo.get(ir_name, || {
+        routes_by_host(listener, |route| redirects_to_https(route).then(String::new))
+    });
+    if redirects.is_empty() {
+        return None;
     }
-    None
+    let path = literal_path(rule.ir).unwrap_or("/");
+    let domains = matching_domains(&rule.ir.hostname);
+    let mut hosts = domains.iter().filter_map(|domain| redirects.get(domain.as_str()));
+    let redirect = hosts.find_map(|routes| first_of(&routes.groups_for("", path)))?;
+
+    let ranks = memo.get(ir_name, || {
+        let mut ranks: FxHashMap<(Arc<str>, Arc<str>), usize> = FxHashMap::default();
+        for (rank, route) in listener.routes.iter().enumerate() {
+            ranks
+                .entry((Arc::clone(&route.hostname), Arc::clone(&route.name)))
+                .or_insert(rank);
+        }
+        ranks
+    });
+    let own_rank = *ranks.get(&(Arc::clone(&rule.ir.hostname), Arc::clone(&rule.ir.name)))?;
+    // The routes of a wider hostname come after all of the rule's.
+    let is_after_rule = redirect.route.hostname != rule.ir.hostname || own_rank < redirect.rank;
+    is_after_rule.then(|| Arc::clone(&redirect.route))
 }
 
 /// Whether `route` redirects all requests below a prefix to HTTPS, with the same host and path.
@@ -107,7 +132,7 @@ fn bypass_problem(
     let path = format!("spec.parentRefs[{}]", parent.index);
     let secure: Vec<_> = parent
         .attachments()
-        .filter(|(listener, ..)| is_https(gateway, listener))
+        .filter(|(listener, ..)| is_https(rule.context, gateway, listener))
         .collect();
     let fix = if let [(only, ..)] = secure.as_slice() {
         // It gives requests to another Route, and clients may not follow the redirect.

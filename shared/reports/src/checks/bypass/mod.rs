@@ -10,6 +10,9 @@ mod path_spellings;
 mod protections;
 pub(super) mod recomputed_route;
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
 use gateway_findings::problem::Problem;
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::listener::http::HttpListener;
@@ -17,9 +20,11 @@ use gateway_ir::metadata::ResourceMetadata;
 use gateway_ir::protection::CertificateRequirement;
 use gateway_ir::route::http::HttpRoute;
 use gateway_translate::decision::{ParentDecision, RouteFragment};
+use serde_json::json;
 
-use super::paths::{forwards, has_conditions, literal_path, matches_path, routes_of_host};
+use super::paths::{forwards, has_conditions, literal_path};
 use crate::facts::ExplainContext;
+use crate::indexes::host_routes::{first_of, prefixes_of, routes_by_host};
 use crate::traffic::rule::ServedRule;
 
 /// The problems for the protected rules of `route` under `parent`, in the fleet `ir_key`.
@@ -29,12 +34,9 @@ pub(super) fn problems(
     parent: &ParentDecision,
     ir_key: &str,
 ) -> Vec<Problem> {
-    let Some(xds) = context.outcome.translation.xds.get(ir_key) else {
-        return Vec::new();
-    };
     let mut problems = Vec::new();
     for rule in ServedRule::at_parent(context, route, parent) {
-        for problem in rule_problems(&rule, ir_key, &xds.http) {
+        for problem in rule_problems(&rule, ir_key) {
             if !problems.contains(&problem) {
                 problems.push(problem);
             }
@@ -43,12 +45,9 @@ pub(super) fn problems(
     problems
 }
 
-/// The problems for one rule, given all HTTP `listeners` of its fleet.
-fn rule_problems(rule: &ServedRule<'_>, ir_key: &str, listeners: &[HttpListener]) -> Vec<Problem> {
-    let Some(listener) = listeners
-        .iter()
-        .find(|listener| listener.core.name == *rule.listener.ir_name)
-    else {
+/// The problems for one rule in the fleet `ir_key`.
+fn rule_problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
+    let Some(listener) = rule.context.http_listener(ir_key, &rule.listener.ir_name) else {
         return Vec::new();
     };
     let requires_credentials = rule.ir.requires_credentials();
@@ -58,7 +57,7 @@ fn rule_problems(rule: &ServedRule<'_>, ir_key: &str, listeners: &[HttpListener]
 
     let mut problems = Vec::new();
     if requires_credentials {
-        let open = open_routes(rule, ir_key, listener, &rule.ir.hostname);
+        let open = open_routes(rule, ir_key, listener);
         problems.extend(path_spellings::problem(rule, listener, &open));
     }
 
@@ -68,57 +67,126 @@ fn rule_problems(rule: &ServedRule<'_>, ir_key: &str, listeners: &[HttpListener]
     } else {
         listener.certificate_requirement()
     };
-    let is_open = |other: &HttpListener, hostname: &str| {
+    let lets_requests_in = |other: &HttpListener, hostname: &str| {
         let has_open_route = is_first_route_open(rule, ir_key, other, hostname)?;
         Some(has_open_route && other.certificate_requirement() < sufficient_certificate)
     };
-    problems.extend(other_ports::problem(rule, listener, listeners, is_open));
+    problems.extend(other_ports::problem(rule, ir_key, listener, lets_requests_in));
     problems
 }
 
-/// The routes with `hostname` at `listener` that reach a backend of `rule` without credentials.
-fn open_routes<'f>(rule: &ServedRule<'f>, ir_key: &str, listener: &HttpListener, hostname: &str) -> Vec<&'f HttpRoute> {
-    let mut routes = routes_of_host(rule.context, ir_key, &listener.core.name, hostname);
-    routes.retain(|route| is_open_way_to(route, rule, ir_key));
-    routes
+/// The ranks of the routes of one hostname that reach one backend without credentials.
+#[derive(Default)]
+struct OpenPrefixes {
+    /// The first route with each path prefix.
+    by_prefix: BTreeMap<String, usize>,
+    /// Those of the first three prefixes. One of these is neither the root nor a given path.
+    first: Vec<usize>,
+}
+
+/// The [`OpenPrefixes`] of `listener`, by hostname and backend.
+fn open_prefixes(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    listener: &HttpListener,
+) -> BTreeMap<(Arc<str>, [String; 4]), OpenPrefixes> {
+    let mut open: BTreeMap<(Arc<str>, [String; 4]), OpenPrefixes> = BTreeMap::new();
+    for (rank, route) in listener.routes.iter().enumerate().filter(|(_, route)| is_open(route)) {
+        let (Some(prefix), Some(destination)) = (path_spellings::prefix(route), &route.destination) else {
+            continue;
+        };
+        for backend in backends(context, ir_key, destination) {
+            let prefixes = open
+                .entry((Arc::clone(&route.hostname), backend_id(backend)))
+                .or_default();
+            let is_new = *prefixes.by_prefix.entry(prefix.to_owned()).or_insert(rank) == rank;
+            if is_new && prefixes.first.len() < 3 && !prefixes.first.contains(&rank) {
+                prefixes.first.push(rank);
+            }
+        }
+    }
+    open
+}
+
+/// The routes of the hostname of `rule` that reach one of its backends without credentials, in order of precedence.
+/// Only those are included that can be the first to take another spelling of its path.
+fn open_routes<'l>(rule: &ServedRule<'_>, ir_key: &str, listener: &'l HttpListener) -> Vec<&'l HttpRoute> {
+    let (Some(destination), None) = (&rule.ir.destination, &rule.ir.redirect) else {
+        return Vec::new();
+    };
+    let context = rule.context;
+    let open = context
+        .memo
+        .get(listener.core.name.as_str(), || open_prefixes(context, ir_key, listener));
+    let path = literal_path(rule.ir).unwrap_or("/");
+    let mut ranks: BTreeSet<usize> = BTreeSet::new();
+    for backend in backends(context, ir_key, destination) {
+        if let Some(prefixes) = open.get(&(Arc::clone(&rule.ir.hostname), backend_id(backend))) {
+            ranks.extend(&prefixes.first);
+            ranks.extend(prefixes_of(path).filter_map(|prefix| prefixes.by_prefix.get(prefix)));
+        }
+    }
+    let routes = ranks.into_iter().filter_map(|rank| listener.routes.get(rank));
+    routes.map(Arc::as_ref).collect()
 }
 
 /// Whether the route that takes the path of `rule` at another listener is open; `None` if no route has `hostname`.
 fn is_first_route_open(rule: &ServedRule<'_>, ir_key: &str, listener: &HttpListener, hostname: &str) -> Option<bool> {
-    let routes = routes_of_host(rule.context, ir_key, &listener.core.name, hostname);
-    if routes.is_empty() {
-        return None;
+    let by_host = rule.context.memo.get(listener.core.name.as_str(), || {
+        routes_by_host(listener, |route| {
+            Some(format!("{}{}", pattern_of(route), conditions_of(route)))
+        })
+    });
+    let routes = by_host.get(hostname)?;
+
+    // A route takes the rule's requests if it covers the path, and has the same conditions or none.
+    let path = literal_path(rule.ir).unwrap_or("/");
+    let pattern = pattern_of(rule.ir);
+    let mut groups = Vec::new();
+    for conditions in [String::new(), conditions_of(rule.ir)] {
+        groups.extend(routes.groups_for(&conditions, path));
+        groups.push(routes.patterns(&format!("{pattern}{conditions}")));
     }
-    let first = routes.into_iter().find(|route| takes_requests_of(route, rule.ir));
-    Some(first.is_some_and(|route| is_open_way_to(route, rule, ir_key)))
+    Some(first_of(&groups).is_some_and(|first| is_open_way_to(&first.route, rule, ir_key)))
 }
 
-/// Whether `route` matches the requests that `protected` matches.
-fn takes_requests_of(route: &HttpRoute, protected: &HttpRoute) -> bool {
-    let path = literal_path(protected).unwrap_or("/");
-    let covers_path = route.path_match == protected.path_match || matches_path(route, path) == Some(true);
-    let has_same_conditions = route.header_matches == protected.header_matches
-        && route.query_param_matches == protected.query_param_matches
-        && route.cookie_matches == protected.cookie_matches;
-    covers_path && (has_same_conditions || !has_conditions(route))
+/// The path match of `route` as JSON, if it is a regular expression; else empty.
+fn pattern_of(route: &HttpRoute) -> String {
+    match literal_path(route) {
+        Some(_) => String::new(),
+        None => json!(route.path_match).to_string(),
+    }
+}
+
+/// What `route` matches beside the path, as JSON; empty if there is nothing.
+fn conditions_of(route: &HttpRoute) -> String {
+    if !has_conditions(route) {
+        return String::new();
+    }
+    json!([route.header_matches, route.query_param_matches, route.cookie_matches]).to_string()
+}
+
+/// Whether `route` forwards requests without credentials.
+fn is_open(route: &HttpRoute) -> bool {
+    // An extension may authenticate requests.
+    let may_authenticate = route.envoy_extensions.is_some() || !route.extension_refs.is_empty();
+    !route.requires_credentials() && !may_authenticate && forwards(route)
 }
 
 /// Whether `route` sends requests without credentials to a backend of `protected`, in the fleet `ir_key`.
 fn is_open_way_to(route: &HttpRoute, protected: &ServedRule<'_>, ir_key: &str) -> bool {
-    // An extension may authenticate requests.
-    if route.requires_credentials() || route.envoy_extensions.is_some() || !route.extension_refs.is_empty() {
-        return false;
-    }
-    if !forwards(route) || protected.ir.redirect.is_some() {
+    if !is_open(route) || protected.ir.redirect.is_some() {
         return false;
     }
     let (Some(first), Some(second)) = (&route.destination, &protected.ir.destination) else {
         return false;
     };
     let protected_backends = backends(protected.context, ir_key, second);
-    backends(protected.context, ir_key, first)
-        .into_iter()
-        .any(|backend| protected_backends.iter().any(|other| is_same_backend(backend, other)))
+    backends(protected.context, ir_key, first).into_iter().any(|backend| {
+        protected_backends
+            .iter()
+            .any(|other| backend_id(backend) == backend_id(other))
+    })
 }
 
 /// The objects behind the backends of `destination`, in its own clusters and in shared ones.
@@ -139,9 +207,12 @@ fn backends<'d>(
     backends
 }
 
-fn is_same_backend(first: &ResourceMetadata, second: &ResourceMetadata) -> bool {
-    first.kind == second.kind
-        && first.namespace == second.namespace
-        && first.name == second.name
-        && first.section_name == second.section_name
+/// What tells a backend from others: its kind, namespace, name and port.
+fn backend_id(backend: &ResourceMetadata) -> [String; 4] {
+    [
+        backend.kind.clone(),
+        backend.namespace.clone(),
+        backend.name.clone(),
+        backend.section_name.clone(),
+    ]
 }

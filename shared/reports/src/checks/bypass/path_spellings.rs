@@ -23,7 +23,7 @@ pub(super) fn problem(rule: &ServedRule<'_>, listener: &HttpListener, open: &[&H
 }
 
 /// The path prefix of a route, without a trailing slash; `None` for other kinds of match.
-fn prefix(route: &HttpRoute) -> Option<&str> {
+pub(super) fn prefix(route: &HttpRoute) -> Option<&str> {
     let Some(path) = &route.path_match else { return Some("") };
     Some(path.prefix.as_deref()?.trim_end_matches('/'))
 }

@@ -1,12 +1,15 @@
 //! Protections that can't run for the requests that `recomputeRoute` moves to their rule. Envoy refuses those requests.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use gateway_api::raw_object::RawKind::{EnvoyExtensionPolicy, SecurityPolicy};
 use gateway_findings::catalogue::RECOMPUTED_ROUTE_REFUSED;
 use gateway_findings::problem::Problem;
 use gateway_ir::route::http::HttpRoute;
 use gateway_xds::skipped_protections;
 
-use crate::checks::paths::{literal_path, matches_path, routes_of_host};
+use crate::checks::paths::{literal_path, matches_path};
 use crate::traffic::rule::{ServedRule, Setting};
 
 /// A problem for each such protection of `rule`, in the fleet `ir_key`.
@@ -18,9 +21,22 @@ pub(crate) fn problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
         return Vec::new();
     };
 
+    let Some(listener) = rule.context.http_listener(ir_key, &rule.listener.ir_name) else {
+        return Vec::new();
+    };
+    let recomputing = rule.context.memo.get(listener.core.name.as_str(), || {
+        let mut by_host: BTreeMap<Arc<str>, Vec<Arc<HttpRoute>>> = BTreeMap::new();
+        for route in listener.routes.iter().filter(|route| recomputes(route)) {
+            by_host
+                .entry(Arc::clone(&route.hostname))
+                .or_default()
+                .push(Arc::clone(route));
+        }
+        by_host
+    });
     let mut problems = Vec::new();
     let mut reported = Vec::new();
-    for first in routes_of_host(rule.context, ir_key, &rule.listener.ir_name, &rule.ir.hostname) {
+    for first in recomputing.get(&rule.ir.hostname).into_iter().flatten() {
         let mut headers = rule.ir.header_matches.iter().map(|header| header.name.as_str());
         let Some(header) = headers.find(|header| recomputes_with(first, header)) else {
             continue;
@@ -36,6 +52,17 @@ pub(crate) fn problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
         }
     }
     problems
+}
+
+/// Whether a filter of `route` recomputes the route.
+fn recomputes(route: &HttpRoute) -> bool {
+    let Some(security) = &route.security else { return false };
+    let mut providers = security.jwt.iter().flat_map(|jwt| &jwt.providers);
+    providers.any(|provider| provider.recompute_route == Some(true))
+        || security
+            .ext_auth
+            .as_ref()
+            .is_some_and(|auth| auth.recompute_route == Some(true))
 }
 
 /// Whether a filter of `route` can set `header`, and then recomputes the route.

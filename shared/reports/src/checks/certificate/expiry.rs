@@ -1,5 +1,8 @@
 //! Certificates in use that expire soon: those of listeners, the CAs for clients and backends, and client certificates.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
@@ -60,16 +63,15 @@ pub(crate) fn listener_problems(
     if !listener.ready || listener.listener.tls.is_none() {
         return Vec::new();
     }
-    let Some(xds) = context.outcome.translation.xds.get(&gateway.ir_key) else {
+    let Some(tls) = context.terminated_tls(&gateway.ir_key, &listener.ir_name) else {
         return Vec::new();
     };
-    let http = xds.http.iter().map(|http| (&http.core, &http.tls));
-    let tcp = xds.tcp.iter().map(|tcp| (&tcp.core, &tcp.tls));
-    let Some((_, Some(tls))) = http.chain(tcp).find(|(core, _)| *core.name == *listener.ir_name) else {
-        return Vec::new();
-    };
-    let owner = context.subject(listener.parent.kind.kind(), &listener.parent.key);
-    tls_problems(context, tls, Role::ClientCa, &owner)
+    // Each Route of the listener reports them.
+    let problems = context.memo.get(&listener.ir_name, || {
+        let owner = context.subject(listener.parent.kind.kind(), &listener.parent.key);
+        tls_problems(context, tls, Role::ClientCa, &owner)
+    });
+    problems.to_vec()
 }
 
 /// The problems for the certificates that a Route uses under `parent`, at its listeners and towards its backends.
@@ -80,7 +82,7 @@ pub(in crate::checks) fn route_problems(
 ) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (decision, _, routes) in parent.attachments() {
-        if let Some(listener) = gateway.listener(&decision.ir_name) {
+        if let Some(listener) = context.listener(gateway, &decision.ir_name) {
             problems.extend(listener_problems(context, gateway, listener));
         }
         let mut destinations: Vec<&RouteDestination> = Vec::new();
@@ -112,6 +114,12 @@ pub(crate) fn holder_problems(
     }
 
     // Only its use shows whether it is served, and whether another CA replaces it.
+    let by_holder = context.memo.once(|| problems_by_holder(context));
+    by_holder.get(subject).cloned().unwrap_or_default()
+}
+
+/// The problems for all certificates in use, by the object that holds them.
+fn problems_by_holder(context: &ExplainContext<'_>) -> BTreeMap<ReportedObject, Vec<Problem>> {
     let translation = &context.outcome.translation;
     let mut problems = Vec::new();
     for gateway in translation.fleets.values().flat_map(|fleet| &fleet.gateways) {
@@ -121,13 +129,20 @@ pub(crate) fn holder_problems(
     }
     for parent in translation.routes.values().flat_map(|route| &route.parents) {
         if let ParentOutcome::Ours { gateway, .. } = &parent.outcome
-            && let Some(gateway) = translation.gateway(gateway)
+            && let Some(gateway) = context.gateway(gateway)
         {
             problems.extend(route_problems(context, gateway, parent));
         }
     }
-    problems.retain(|problem| problem.object == *subject);
-    without_duplicates(problems)
+
+    let mut by_holder: BTreeMap<ReportedObject, Vec<Problem>> = BTreeMap::new();
+    for problem in problems {
+        let known = by_holder.entry(problem.object.clone()).or_default();
+        if !known.contains(&problem) {
+            known.push(problem);
+        }
+    }
+    by_holder
 }
 
 fn without_duplicates(problems: Vec<Problem>) -> Vec<Problem> {
@@ -210,28 +225,37 @@ fn values(object: &AnyObject) -> Vec<&[u8]> {
 /// The object in use that has the `expiring` CA, if the caller may see it. A bundle doesn't record its sources, so one
 /// in `namespace` is preferred.
 fn ca_holder(context: &ExplainContext<'_>, expiring: &ExpiringCertificate, namespace: &str) -> Option<ReportedObject> {
-    let mut candidates = Vec::new();
+    let holders = context.memo.once(|| certificate_holders(context));
+    let fingerprint = &expiring.certificate.fingerprint;
+    let in_namespace = holders.get(&(fingerprint.clone(), Some(Arc::from(namespace))));
+    let (kind, key) = in_namespace.or_else(|| holders.get(&(fingerprint.clone(), None)))?;
+    Some(context.subject(kind.names().kind, key))
+}
+
+/// The fingerprint of a certificate, and a namespace; `None` for any.
+type CertificatePlace = (String, Option<Arc<str>>);
+
+/// The first object in use that has each certificate, of those that the caller may see.
+fn certificate_holders(context: &ExplainContext<'_>) -> BTreeMap<CertificatePlace, (ObjectKind, ObjectKey)> {
+    let mut holders = BTreeMap::new();
     for kind in [
         ObjectKind::ConfigMap,
         ObjectKind::ClusterTrustBundle,
         ObjectKind::Secret,
     ] {
         for key in context.usages(kind).keys().filter(|key| context.may_name(kind, key)) {
-            candidates.push((kind.names().kind, key.clone()));
+            let Some(object) = context.outcome.resources.get(kind.names().kind, key) else {
+                continue;
+            };
+            for certificate in values(&object).into_iter().flat_map(in_pem) {
+                for namespace in [Some(Arc::clone(&key.namespace)), None] {
+                    let place = (certificate.fingerprint.clone(), namespace);
+                    holders.entry(place).or_insert_with(|| (kind, key.clone()));
+                }
+            }
         }
     }
-    candidates.sort_by_key(|(_, key)| *key.namespace != *namespace);
-
-    for (kind, key) in candidates {
-        if let Some(object) = context.outcome.resources.get(kind, &key)
-            && values(&object)
-                .iter()
-                .any(|pem| in_pem(pem).contains(&expiring.certificate))
-        {
-            return Some(context.subject(kind, &key));
-        }
-    }
-    None
+    holders
 }
 
 fn problem(

@@ -3,7 +3,7 @@
 pub(crate) mod expiry;
 
 use gateway_api::gateway_api::gateway::listener::ProtocolType;
-use gateway_evidence::certificate::{covers, in_pem};
+use gateway_evidence::certificate::covers;
 use gateway_findings::catalogue::CERTIFICATE_FOR_ANOTHER_NAME;
 use gateway_findings::problem::{Problem, ProblemLookup};
 use gateway_findings::words::list;
@@ -23,9 +23,8 @@ fn certificate_names(context: &ExplainContext<'_>, listener: &ListenerContext) -
         return None;
     }
     let mut names = Vec::new();
-    for (_secret, chain) in context.certificates_of(listener) {
-        let leaf = in_pem(chain?).into_iter().next()?;
-        names.extend(leaf.names);
+    for (secret, _chain) in context.certificates_of(listener) {
+        names.extend_from_slice(context.certificate_names(&secret).as_deref()?);
     }
     if names.is_empty() { None } else { Some(names) }
 }
@@ -41,7 +40,7 @@ fn mismatch_problem(
     if names.iter().any(|name| covers(name, hostname)) {
         return None;
     }
-    let siblings = gateway.listeners_of(&listener.parent);
+    let siblings = context.listeners_of(gateway, &listener.parent);
     let index = siblings
         .iter()
         .position(|sibling| sibling.ir_name == listener.ir_name)?;
@@ -85,7 +84,7 @@ pub(super) fn route_problems(
 ) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (decision, _, routes) in parent.attachments() {
-        let Some(listener) = gateway.listener(&decision.ir_name) else {
+        let Some(listener) = context.listener(gateway, &decision.ir_name) else {
             continue;
         };
         let Some(names) = certificate_names(context, listener) else {

@@ -9,7 +9,7 @@ use gateway_ir::listener::header_mutation::HeaderMutation;
 use gateway_ir::route::http::HttpRoute;
 
 use super::header_writes::written_headers;
-use crate::checks::paths::{forwards, http_listener};
+use crate::checks::paths::forwards;
 use crate::facts::value_at;
 use crate::subjects::effective_policies;
 use crate::traffic::rule::ServedRule;
@@ -19,7 +19,7 @@ const ADDRESS_HEADERS: [&str; 3] = ["x-real-ip", "x-client-ip", "true-client-ip"
 
 /// A problem for each such header that reaches the backends of `rule`.
 pub(crate) fn problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
-    let Some(listener) = http_listener(rule.context, ir_key, &rule.listener.ir_name) else {
+    let Some(listener) = rule.context.http_listener(ir_key, &rule.listener.ir_name) else {
         return Vec::new();
     };
     let (Some(headers), Ok(trust)) = (&listener.headers, listener.client_trust()) else {
@@ -84,8 +84,8 @@ fn reaches_backend(route: &HttpRoute, name: &str) -> bool {
 fn header_problem(rule: &ServedRule<'_>, name: &str, value: &str, received: &str) -> Option<Problem> {
     let context = rule.context;
     let id = rule.route.gateways().find_map(|key| {
-        let gateway = context.outcome.translation.gateway(key)?;
-        let listener = gateway.listener(&rule.listener.ir_name)?;
+        let gateway = context.gateway(key)?;
+        let listener = context.listener(gateway, &rule.listener.ir_name)?;
         effective_policies::id_of_listener(context, gateway, listener, ClientTrafficPolicy)
     })?;
     let policy = context.outcome.resources.raw_objects().with_id(&id)?;

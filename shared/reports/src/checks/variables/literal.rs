@@ -96,7 +96,7 @@ pub(crate) fn rule_problems(rule: &ServedRule<'_>) -> Vec<Problem> {
     if !may_have_variables(rule) {
         return Vec::new();
     }
-    let manifest = rule.context.route_manifest(rule.route.kind, &rule.route.key);
+    let manifest = rule.context.shared_route_manifest(rule.route.kind, &rule.route.key);
     let mut lists = vec![rule.path("filters")];
     for index in 0..items_at(&manifest, &rule.path("backendRefs")).len() {
         lists.push(rule.path(&format!("backendRefs[{index}].filters")));

@@ -353,10 +353,9 @@ fn misplaced_backend_tls(context: &ExplainContext<'_>, route: &RouteFragment, pa
 }
 
 fn is_passthrough(context: &ExplainContext<'_>, route: &RouteFragment, decision: &ListenerDecision) -> bool {
-    let translation = &context.outcome.translation;
     let listener = route
         .gateways()
-        .find_map(|key| translation.gateway(key)?.listener(&decision.ir_name));
+        .find_map(|key| context.listener(context.gateway(key)?, &decision.ir_name));
     listener.is_some_and(|listener| listener.listener.protocol == ProtocolType::Tls && !listener.terminates_tls())
 }
 
@@ -485,7 +484,8 @@ fn lowercase_first(text: &str) -> String {
 
 /// Summarizes the IR of whole fleets: the number of listeners and routes.
 pub(crate) fn describe_fleets(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> String {
-    list(ir_keys.iter().map(|ir_key| describe_fleet(context, ir_key)), "and")
+    let described = |ir_key: &Arc<str>| context.memo.get(ir_key, || describe_fleet(context, ir_key)).to_string();
+    list(ir_keys.iter().map(described), "and")
 }
 
 /// `infra/edge: 2 listeners with 5 routes`.

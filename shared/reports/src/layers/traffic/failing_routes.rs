@@ -1,17 +1,19 @@
 //! The problem that tells a Gateway, GatewayClass or ListenerSet why the traffic of its Routes has a problem.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue::ROUTES_FAIL;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::{count, list};
+use gateway_translate::engine::assembly::RouteId;
 
-use super::requests::is_route_of;
 use crate::facts::ExplainContext;
-use crate::facts::provenance::Provenance;
 use crate::facts::traffic::RuleProblem;
+use crate::indexes::resource_sets::ResourceSets;
 use crate::root_cause::{CauseId, fleet_owner, with_culprit};
 use crate::traffic::problems::rule_problems;
 
@@ -66,8 +68,21 @@ impl AffectedRoutes<'_> {
 pub(super) fn problem(
     context: &ExplainContext<'_>,
     parent: &ReportedObject,
-    provenance: &Provenance,
+    provenance: &ResourceSets,
 ) -> Option<Problem> {
+    if parent.kind != "ListenerSet" {
+        return summarize(context, parent, provenance);
+    }
+    // All ListenerSets of a fleet get the same words.
+    let fleets: Vec<Arc<str>> = provenance.keys().cloned().collect();
+    let of_fleets = context.memo.get(&fleets, || summarize(context, parent, provenance));
+    Some(Problem {
+        object: parent.clone(),
+        ..Option::clone(&of_fleets)?
+    })
+}
+
+fn summarize(context: &ExplainContext<'_>, parent: &ReportedObject, provenance: &ResourceSets) -> Option<Problem> {
     let failing = failing_routes(context, parent, provenance);
     let total = failing.len();
     if total == 0 {
@@ -109,20 +124,60 @@ pub(super) fn problem(
 fn failing_routes<'p>(
     context: &'p ExplainContext<'_>,
     parent: &ReportedObject,
-    provenance: &Provenance,
+    provenance: &ResourceSets,
 ) -> Vec<(ReportedObject, &'p RuleProblem)> {
     let mut failing = Vec::new();
-    for (route, problems) in rule_problems(context) {
+    for route in routes_with_problems(context, parent, provenance) {
+        let problems = rule_problems(context)
+            .get(&route)
+            .map(Vec::as_slice)
+            .unwrap_or_default();
         let in_fleet = problems.iter().filter(|found| provenance.contains_key(&found.ir_key));
         if let Some(worst) = in_fleet.min_by_key(|found| found.problem.severity)
             && worst.problem.severity != Severity::Info
-            && is_route_of(context, route, parent)
         {
             failing.push((context.subject(route.kind.kind(), &route.key), worst));
         }
     }
     failing.sort_by_key(|(_, worst)| worst.problem.severity);
     failing
+}
+
+/// The Routes whose traffic has a problem, and concerns `parent`. Merged Gateways share their proxies, so a Gateway
+/// gets only the Routes that name it or one of its ListenerSets.
+fn routes_with_problems(
+    context: &ExplainContext<'_>,
+    parent: &ReportedObject,
+    provenance: &ResourceSets,
+) -> BTreeSet<RouteId> {
+    if parent.kind == "Gateway" {
+        let by_gateway = context.memo.once(|| {
+            let mut by_gateway: BTreeMap<ObjectKey, BTreeSet<RouteId>> = BTreeMap::new();
+            for id in rule_problems(context).keys() {
+                let route = context.outcome.translation.routes.get(id);
+                for gateway in route.into_iter().flat_map(|route| route.gateways()) {
+                    by_gateway.entry(gateway.clone()).or_default().insert(id.clone());
+                }
+            }
+            by_gateway
+        });
+        return by_gateway.get(&parent.object_key()).cloned().unwrap_or_default();
+    }
+
+    let by_fleet = context.memo.once(|| {
+        let mut by_fleet: BTreeMap<Arc<str>, BTreeSet<RouteId>> = BTreeMap::new();
+        for (id, problems) in rule_problems(context) {
+            for found in problems {
+                by_fleet
+                    .entry(Arc::clone(&found.ir_key))
+                    .or_default()
+                    .insert(id.clone());
+            }
+        }
+        by_fleet
+    });
+    let of_fleets = provenance.keys().filter_map(|ir_key| by_fleet.get(ir_key));
+    of_fleets.flatten().cloned().collect()
 }
 
 /// Groups those `failing` Routes that the caller may list. The worst and largest group comes first.

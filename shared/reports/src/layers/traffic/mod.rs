@@ -5,7 +5,7 @@ mod rate_limits;
 mod requests;
 pub mod service;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -27,11 +27,28 @@ use super::snapshot::why_never_published;
 use super::{endpoints, processes, rollout};
 use crate::facts::ExplainContext;
 use crate::facts::index::XdsIndex;
-use crate::facts::provenance::{GeneratedResources, Provenance};
+use crate::facts::provenance::GeneratedResources;
 use crate::facts::suppression::acknowledged_problems;
+use crate::indexes::memo::address_of;
+use crate::indexes::resource_sets::{ResourceSet, ResourceSets};
 use crate::root_cause::blame_fleet;
 use crate::starting;
 use crate::traffic::{listeners, waiting};
+
+/// The most problems with one code that a proxy gives an object whose resources are also those of other objects.
+const MAX_COMMON_PROBLEMS: usize = 20;
+
+/// What connected proxies show about some resources. It is the same for all objects of one kind that have them.
+#[derive(Default)]
+struct ProxyState {
+    problems: Vec<Problem>,
+    /// Why a part of the evidence is missing.
+    unknown_reasons: Vec<String>,
+    queried: usize,
+    not_queried: usize,
+    in_flight: u64,
+    queued: u64,
+}
 
 /// What the proxies of all fleets show about an object's resources.
 #[derive(Default)]
@@ -43,8 +60,6 @@ struct ProxyObservations<'a> {
     queried: usize,
     /// How many connected proxies weren't queried.
     not_queried: usize,
-    /// A set, because clusters and proxies share endpoints.
-    healthy_endpoints: BTreeSet<&'a str>,
     /// Where clients reach the proxies.
     addresses: Vec<&'a str>,
     /// The node ports and source ranges of their Services.
@@ -62,14 +77,14 @@ struct FleetResources<'a> {
     context: &'a ExplainContext<'a>,
     subject: &'a ReportedObject,
     ir_key: &'a Arc<str>,
-    generated: &'a GeneratedResources,
+    generated: &'a ResourceSet,
     index: Rc<XdsIndex>,
     has_request_log: bool,
     has_connection_log: bool,
 }
 
 /// The traffic layer for the resources generated from `subject`.
-pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> LayerResult {
+pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &ResourceSets) -> LayerResult {
     let mut observed = ProxyObservations::default();
     for (ir_key, generated) in provenance {
         let proxies = match proxies(context, ir_key) {
@@ -84,7 +99,8 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
         for problem in observed.problems.iter_mut().skip(of_other_fleets) {
             starting::mark_if_fleet_is_new(context, ir_key, problem);
         }
-        blame_fleet(context, subject, ir_key, generated, &mut observed.problems);
+        let of_this_fleet = observed.problems.iter_mut().skip(of_other_fleets);
+        blame_fleet(context, subject, ir_key, generated, of_this_fleet);
     }
     match rate_limits::problems(context, provenance, subject, is_of_one_route(subject)) {
         Ok(mut problems) => {
@@ -115,7 +131,7 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
     } else if observed.queried == 0 {
         LayerResult::unknown(LayerName::Warming, "no connected proxy can be queried")
     } else {
-        let mut summary = observed.describe(context, provenance);
+        let mut summary = observed.describe(context, subject, provenance);
         // The counts of a Route itself have no listener.
         let has_own_counts = stages.iter().any(|counts| counts.listener.is_empty());
         if !has_own_counts && let Some(note) = requests::idle_note(context, subject, provenance) {
@@ -144,17 +160,18 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
 fn setting_notes<'c>(
     context: &'c ExplainContext<'_>,
     subject: &ReportedObject,
-    provenance: &Provenance,
+    provenance: &ResourceSets,
     has_requests: bool,
 ) -> Vec<&'c String> {
     let is_idle_route = subject.kind == "HTTPRoute" && !has_requests;
     let mut notes = Vec::new();
-    for traffic in listeners::all_traffic(context) {
-        if !traffic.setting_notes.is_empty()
-            && traffic.problems.is_empty()
-            && requests::is_on_generated_port(traffic, provenance)
-            && (is_idle_route || traffic.parents.iter().any(|parent| parent.is_same_object(subject)))
-        {
+    let candidates = if is_idle_route {
+        listeners::index::with_notes(context, provenance.keys())
+    } else {
+        listeners::index::of_parent(context, subject)
+    };
+    for traffic in candidates {
+        if traffic.problems.is_empty() && requests::is_on_generated_port(traffic, provenance) {
             notes.extend(&traffic.setting_notes);
         }
     }
@@ -174,14 +191,6 @@ fn merge_problems(from_requests: Vec<Problem>, mut from_proxies: Vec<Problem>) -
 impl<'a> ProxyObservations<'a> {
     /// Records the state of the `proxies` of one fleet, and of its infrastructure.
     fn add_fleet(&mut self, fleet: &FleetResources<'a>, proxies: &'a [ProxyFacts]) {
-        for proxy in proxies.iter().filter(|proxy| proxy.connected) {
-            match &proxy.admin {
-                Some(MaybeKnown::Is(admin)) => self.add_proxy(fleet, proxy, admin),
-                Some(MaybeKnown::Unknown(reason)) => self.unknown_reasons.push(format!("{}: {reason}", proxy.node)),
-                None => self.not_queried += 1,
-            }
-        }
-
         let FleetResources {
             context,
             subject,
@@ -189,9 +198,24 @@ impl<'a> ProxyObservations<'a> {
             generated,
             ..
         } = *fleet;
+        let state = generated
+            .memo
+            .get(subject.kind.as_str(), || ProxyState::new(fleet, proxies));
+        for problem in &state.problems {
+            self.problems.push(Problem {
+                object: subject.clone(),
+                ..problem.clone()
+            });
+        }
+        self.unknown_reasons.extend_from_slice(&state.unknown_reasons);
+        self.queried += state.queried;
+        self.not_queried += state.not_queried;
+        self.in_flight = self.in_flight.saturating_add(state.in_flight);
+        self.queued = self.queued.saturating_add(state.queued);
+
         if let Some(infra) = context.infra(ir_key) {
             self.problems.extend(infra_problems(context, ir_key, infra, subject));
-            match service::problems(context, ir_key, subject, &generated.listeners) {
+            match fleet.service_problems() {
                 Ok(problems) => self.problems.extend(problems),
                 Err(reason) => self.unknown_reasons.push(reason),
             }
@@ -206,34 +230,6 @@ impl<'a> ProxyObservations<'a> {
             self.addresses.extend(infra.addresses.iter().map(String::as_str));
             self.unread_processes = self.unread_processes.or(infra.unread_processes.as_deref());
         }
-    }
-
-    /// Records the `admin` data of `proxy`.
-    fn add_proxy(&mut self, fleet: &FleetResources<'_>, proxy: &ProxyFacts, admin: &'a AdminFacts) {
-        self.queried += 1;
-        self.healthy_endpoints.extend(fleet.healthy_endpoints(admin));
-        let mut problems = fleet.proxy_problems(&proxy.node, admin);
-        let is_unloaded = |problem: &Problem| problem.code == catalogue::NOT_LOADED;
-        // That version may serve the same requests with resources of other names.
-        if problems.iter().any(is_unloaded)
-            && let Ok(table) = fleet.context.table(fleet.ir_key)
-            && has_other_version(proxy, table)
-        {
-            problems.retain(|problem| !is_unloaded(problem));
-            self.unknown_reasons
-                .push(format!("{} has another version of the configuration", proxy.node));
-        }
-        self.problems.extend(problems);
-        for (cluster, load) in &admin.loads {
-            if fleet.generated.clusters.contains(cluster) && !fleet.context.has_several_routes(fleet.ir_key, cluster) {
-                self.in_flight = self.in_flight.saturating_add(load.in_flight);
-                self.queued = self.queued.saturating_add(load.queued);
-            }
-        }
-
-        let mut missing_secrets = fleet.missing_secret_problems(admin);
-        missing_secrets.retain(|problem| !self.problems.contains(problem));
-        self.problems.extend(missing_secrets);
     }
 
     /// Adds the requests that haven't ended to the counts of `subject` in `stages`, if it is a Route.
@@ -261,7 +257,7 @@ impl<'a> ProxyObservations<'a> {
     }
 
     /// `2 proxies serve, at 10.0.0.1, 3 healthy endpoints`.
-    fn describe(&self, context: &ExplainContext<'_>, provenance: &Provenance) -> String {
+    fn describe(&self, context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &ResourceSets) -> String {
         let mut parts = vec![match (self.queried, self.not_queried) {
             (1, 0) => "1 proxy serves".to_owned(),
             (queried, 0) => format!("{queried} proxies serve"),
@@ -271,18 +267,131 @@ impl<'a> ProxyObservations<'a> {
             parts.push(format!("at {}", list(&self.addresses, "and")));
         }
         parts.extend_from_slice(&self.access_notes);
-        let has_request_endpoints = |(ir_key, generated): (&Arc<str>, &GeneratedResources)| {
-            generated
-                .clusters
-                .iter()
-                .any(|name| context.finds_endpoint_per_request(ir_key, name))
+        let has_request_endpoints = |(ir_key, generated): (&Arc<str>, &Rc<ResourceSet>)| {
+            let mut clusters = generated.clusters.iter();
+            *generated
+                .memo
+                .once(|| clusters.any(|name| context.finds_endpoint_per_request(ir_key, name)))
         };
-        if self.healthy_endpoints.is_empty() && provenance.iter().any(has_request_endpoints) {
+        let healthy = count_healthy_endpoints(context, subject, provenance);
+        if healthy == 0 && provenance.iter().any(has_request_endpoints) {
             parts.push("an endpoint is chosen for each request".to_owned());
         } else if provenance.values().any(|generated| !generated.clusters.is_empty()) {
-            parts.push(count(self.healthy_endpoints.len(), "healthy endpoint"));
+            parts.push(count(healthy, "healthy endpoint"));
         }
         parts.join(", ")
+    }
+}
+
+/// How many endpoints work for at least one proxy. Clusters and proxies share endpoints.
+fn count_healthy_endpoints(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &ResourceSets) -> usize {
+    let count_distinct = || {
+        let mut addresses = BTreeSet::new();
+        for (ir_key, generated) in provenance {
+            let fleet = FleetResources::new(context, subject, ir_key, generated);
+            for admin in context.admin_facts(ir_key) {
+                addresses.extend(fleet.healthy_endpoints(admin));
+            }
+        }
+        addresses.len()
+    };
+    match provenance.values().next() {
+        Some(only) if provenance.len() == 1 && only.is_common => *only.memo.get(subject.kind.as_str(), count_distinct),
+        _ => count_distinct(),
+    }
+}
+
+impl ProxyState {
+    /// The state of the `proxies` of one fleet. Its problems are on the subject of `fleet`.
+    fn new(fleet: &FleetResources<'_>, proxies: &[ProxyFacts]) -> Self {
+        let mut state = Self::default();
+        for proxy in proxies.iter().filter(|proxy| proxy.connected) {
+            match &proxy.admin {
+                Some(MaybeKnown::Is(admin)) => state.add_proxy(fleet, proxy, admin),
+                Some(MaybeKnown::Unknown(reason)) => state.unknown_reasons.push(format!("{}: {reason}", proxy.node)),
+                None => state.not_queried += 1,
+            }
+        }
+        state
+    }
+
+    /// Records the `admin` data of `proxy`.
+    fn add_proxy(&mut self, fleet: &FleetResources<'_>, proxy: &ProxyFacts, admin: &AdminFacts) {
+        self.queried += 1;
+        let mut problems = fleet.proxy_problems(&proxy.node, admin);
+        let is_unloaded = |problem: &Problem| problem.code == catalogue::NOT_LOADED;
+        // That version may serve the same requests with resources of other names.
+        if problems.iter().any(is_unloaded)
+            && let Ok(table) = fleet.context.table(fleet.ir_key)
+            && has_other_version(proxy, table)
+        {
+            problems.retain(|problem| !is_unloaded(problem));
+            self.unknown_reasons
+                .push(format!("{} has another version of the configuration", proxy.node));
+        }
+        if fleet.is_shared_with_others() {
+            problems = first_of_each_code(problems);
+        }
+        self.problems.extend(problems);
+
+        for cluster in &fleet.generated.clusters {
+            if let Some(load) = admin.loads.get(cluster)
+                && !fleet.context.has_several_routes(fleet.ir_key, cluster)
+            {
+                self.in_flight = self.in_flight.saturating_add(load.in_flight);
+                self.queued = self.queued.saturating_add(load.queued);
+            }
+        }
+
+        let mut missing_secrets = fleet.missing_secret_problems(admin);
+        missing_secrets.retain(|problem| !self.problems.contains(problem));
+        self.problems.extend(missing_secrets);
+    }
+}
+
+/// The first `problems` of each code and severity. The last one of each says that there are more.
+fn first_of_each_code(problems: Vec<Problem>) -> Vec<Problem> {
+    let group = |problem: &Problem| (problem.code.number, problem.severity);
+    let mut totals: BTreeMap<(u16, Severity), usize> = BTreeMap::new();
+    for problem in &problems {
+        *totals.entry(group(problem)).or_default() += 1;
+    }
+
+    let mut counts: BTreeMap<(u16, Severity), usize> = BTreeMap::new();
+    let mut kept = Vec::new();
+    for problem in problems {
+        let total = totals.get(&group(&problem)).copied().unwrap_or_default();
+        let number = counts.entry(group(&problem)).or_default();
+        *number += 1;
+        if *number == MAX_COMMON_PROBLEMS && total > MAX_COMMON_PROBLEMS {
+            let text = format!("the report on the GatewayClass lists all {total} with this code");
+            kept.push(problem.fact("more", text));
+        } else if *number <= MAX_COMMON_PROBLEMS {
+            kept.push(problem);
+        }
+    }
+    kept
+}
+
+/// The names of the listeners and route configurations that a proxy serves.
+struct LoadedNames {
+    listeners: BTreeSet<String>,
+    routes: BTreeSet<String>,
+    /// The `routes` without their hashes.
+    plain_routes: BTreeSet<String>,
+}
+
+impl LoadedNames {
+    fn new(admin: &AdminFacts) -> Self {
+        Self {
+            listeners: admin.active_listeners.iter().cloned().collect(),
+            routes: admin.routes.iter().cloned().collect(),
+            plain_routes: admin
+                .routes
+                .iter()
+                .map(|name| without_hashes(name).to_owned())
+                .collect(),
+        }
     }
 }
 
@@ -305,7 +414,7 @@ impl<'a> FleetResources<'a> {
         context: &'a ExplainContext<'a>,
         subject: &'a ReportedObject,
         ir_key: &'a Arc<str>,
-        generated: &'a GeneratedResources,
+        generated: &'a ResourceSet,
     ) -> Self {
         Self {
             context,
@@ -314,8 +423,41 @@ impl<'a> FleetResources<'a> {
             generated,
             index: context.index(ir_key),
             has_request_log: context.has_request_log(ir_key),
-            has_connection_log: context.outcome.envoy_version(ir_key) >= EnvoyVersion::OLDEST,
+            has_connection_log: context.envoy_version(ir_key) >= EnvoyVersion::OLDEST,
         }
+    }
+
+    /// Whether any number of other objects can have the same resources, as the ListenerSets of a Gateway do.
+    fn is_shared_with_others(&self) -> bool {
+        let fleet = self.context.outcome.translation.fleets.get(self.ir_key);
+        match self.subject.kind.as_str() {
+            "GatewayClass" => false,
+            "Gateway" => fleet.is_some_and(|fleet| fleet.gateways.len() > 1),
+            _ => self.generated.is_common,
+        }
+    }
+
+    /// The problems on the way from the Service of the proxies to the listeners.
+    fn service_problems(&self) -> Result<Vec<Problem>, String> {
+        let of_subject =
+            |subject: &ReportedObject| service::problems(self.context, self.ir_key, subject, &self.generated.listeners);
+        // A Gateway needs only its own ports. For any other object, only the kind matters.
+        if !self.generated.is_common || self.subject.kind == "Gateway" {
+            return of_subject(self.subject);
+        }
+        let nameless = ReportedObject {
+            name: String::new(),
+            ..self.subject.clone()
+        };
+        let of_kind = self
+            .generated
+            .memo
+            .get(nameless.kind.as_str(), || of_subject(&nameless));
+        let mut problems = Result::clone(&of_kind)?;
+        for problem in problems.iter_mut().filter(|problem| problem.object.name.is_empty()) {
+            problem.object = self.subject.clone();
+        }
+        Ok(problems)
     }
 
     fn health_source(&self, cluster: &str) -> HealthSource {
@@ -399,9 +541,9 @@ impl<'a> FleetResources<'a> {
     fn resource_problems(&self, admin: &AdminFacts) -> Vec<ResourceProblem> {
         let AdminFacts {
             asked_at: _,
-            active_listeners,
+            active_listeners: _,
             warming_listeners,
-            routes,
+            routes: _,
             older_routes,
             rules: _,
             warming_clusters,
@@ -414,14 +556,15 @@ impl<'a> FleetResources<'a> {
             counters: _,
         } = admin;
 
+        let loaded = self.context.memo.get(&address_of(admin), || LoadedNames::new(admin));
         let mut problems = Vec::new();
         for name in &self.generated.listeners {
-            if !active_listeners.contains(name) {
+            if !loaded.listeners.contains(name) {
                 problems.push(inactive_listener_problem(name, warming_listeners));
             }
         }
         for name in &self.generated.route_configurations {
-            problems.extend(self.route_configuration_problem(name, routes, older_routes));
+            problems.extend(self.route_configuration_problem(name, &loaded, older_routes));
         }
         for name in &self.generated.clusters {
             match endpoints.get(name) {
@@ -434,20 +577,17 @@ impl<'a> FleetResources<'a> {
 
     fn route_configuration_problem(
         &self,
-        name: &String,
-        routes: &[String],
+        name: &str,
+        loaded: &LoadedNames,
         older_routes: &BTreeSet<String>,
     ) -> Option<ResourceProblem> {
         // With filter slots, a proxy knows it by its plain name.
-        if routes
-            .iter()
-            .any(|loaded| loaded == name || loaded == without_hashes(name))
-        {
+        if loaded.routes.contains(name) || loaded.routes.contains(without_hashes(name)) {
             return None;
         }
         // The older routes keep serving, and the delivery layer reports what delays the new ones.
         let name = without_hashes(name);
-        let has_older_version = routes.iter().any(|loaded| without_hashes(loaded) == name);
+        let has_older_version = loaded.plain_routes.contains(name);
         if has_older_version && self.generated.routes.is_subset(older_routes) {
             return None;
         }
@@ -592,8 +732,6 @@ fn not_enough_proxies(
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use gateway_api::kubernetes::metadata::ObjectKey;
     use gateway_evidence::cause::Cause;
     use gateway_evidence::live::{
@@ -607,7 +745,9 @@ mod tests {
     use gateway_xds::table::ResourceType;
 
     use super::*;
+    use crate::facts::provenance::GeneratedResources;
     use crate::facts::sources::Sources;
+    use crate::indexes::resource_sets::own;
 
     fn pieces() -> GeneratedResources {
         let names = |name: &str| [name.to_owned()].into_iter().collect();
@@ -663,7 +803,7 @@ mod tests {
         layer(
             &context,
             &subject(),
-            &Provenance::from([(Arc::from("infra/edge"), generated)]),
+            &own([(Arc::from("infra/edge"), generated)].into()),
         )
     }
 
@@ -709,7 +849,7 @@ mod tests {
             };
             let sources = Sources::default();
             let context = ExplainContext::new(&outcome, &sources, Some(&live));
-            let provenance = Provenance::from([("infra/edge".into(), pieces())]);
+            let provenance = own([("infra/edge".into(), pieces())].into());
             assert_eq!(layer(&context, &subject(), &provenance).verdict, verdict);
         }
     }
@@ -906,7 +1046,7 @@ spec: {parentRefs: [{name: edge}], rules: [{}]}
             };
             let context = ExplainContext::new(&outcome, &sources, Some(&live));
             let route = context.subject("HTTPRoute", &ObjectKey::new("shop", "checkout"));
-            let provenance = Provenance::from([(Arc::clone(&ir_key), GeneratedResources::default())]);
+            let provenance = own([(Arc::clone(&ir_key), GeneratedResources::default())].into());
             layer(&context, &route, &provenance)
         };
 

@@ -8,7 +8,7 @@ use gateway_findings::report::{ReportedObject, Severity};
 use gateway_xds::rate_limit_service::CLUSTER;
 
 use crate::facts::ExplainContext;
-use crate::facts::provenance::Provenance;
+use crate::indexes::resource_sets::ResourceSets;
 use crate::layers::delivery::proxies;
 use crate::layers::endpoints::{dead_endpoints, describe_failure};
 
@@ -19,7 +19,7 @@ use crate::layers::endpoints::{dead_endpoints, describe_failure};
 /// Why its state is unknown, worded to follow `unknown, because`.
 pub(super) fn problems(
     context: &ExplainContext<'_>,
-    provenance: &Provenance,
+    provenance: &ResourceSets,
     subject: &ReportedObject,
     is_of_one_route: bool,
 ) -> Result<Vec<Problem>, String> {
@@ -70,7 +70,7 @@ pub(super) fn problems(
 }
 
 /// The proxies that use the service for `provenance`, each with its admin data.
-fn service_clients<'a>(context: &ExplainContext<'a>, provenance: &Provenance) -> Vec<(&'a str, &'a AdminFacts)> {
+fn service_clients<'a>(context: &ExplainContext<'a>, provenance: &ResourceSets) -> Vec<(&'a str, &'a AdminFacts)> {
     let mut clients = Vec::new();
     for (ir_key, generated) in provenance {
         if !generated.counted {
@@ -144,6 +144,7 @@ mod tests {
     use super::*;
     use crate::facts::provenance::GeneratedResources;
     use crate::facts::sources::Sources;
+    use crate::indexes::resource_sets::own;
 
     /// The severity and cause of each problem, for `connected` services and a proxy with this `admin` data.
     fn causes_for(
@@ -179,7 +180,7 @@ mod tests {
         };
         let found = problems(
             &context,
-            &Provenance::from([(Arc::from("infra/edge"), generated)]),
+            &own([(Arc::from("infra/edge"), generated)].into()),
             &checkout_route(),
             true,
         )?;

@@ -1,11 +1,13 @@
 //! The part of layer 5 that recent traffic decides: which counts and problems concern an object.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_evidence::cause::CauseEffect;
 use gateway_evidence::counters::CounterPeriod;
 use gateway_evidence::health::{NOTABLE_PERCENT, is_at_least_percent};
 use gateway_evidence::history::{HISTORY_SECONDS, Interval, TrafficHistory, add_intervals};
+use gateway_evidence::live::KindAndKey;
 use gateway_evidence::questions::{Series, describe_rate};
 use gateway_evidence::requests::{RuleId, RuleRequests};
 use gateway_findings::distribution::Distribution;
@@ -18,12 +20,12 @@ use gateway_translate::decision::{ParentDecision, RouteKind};
 use gateway_translate::engine::assembly::RouteId;
 
 use crate::facts::ExplainContext;
-use crate::facts::provenance::{GeneratedResources, Provenance};
+use crate::facts::provenance::GeneratedResources;
 use crate::facts::traffic::{ListenerTraffic, RuleProblem};
+use crate::indexes::resource_sets::ResourceSets;
 use crate::traffic::history::rules_of;
 use crate::traffic::layer4::{tcp, udp};
 use crate::traffic::problems::{requests_of, rule_problems};
-
 use crate::traffic::{listeners, stages};
 
 /// The ID of the Route that `subject` is; `None` for an object of another kind.
@@ -58,39 +60,35 @@ fn includes_rule(generated: &GeneratedResources, index: usize) -> bool {
     rules.peek().is_none() || rules.any(|rule| rule == index)
 }
 
-/// The traffic of the listeners that `subject` has or, for a Route that nothing reaches, is attached to.
+/// The traffic of the listeners that `subject` has or, for a Route that nothing reaches, is attached to. For any other
+/// object, that with a problem on it.
 fn listener_traffic<'f>(
     context: &'f ExplainContext<'_>,
     subject: &ReportedObject,
-    provenance: &Provenance,
+    provenance: &ResourceSets,
 ) -> Vec<&'f ListenerTraffic> {
-    let mut relevant: Vec<&ListenerTraffic> = listeners::all_traffic(context)
-        .iter()
-        .filter(|traffic| is_on_generated_port(traffic, provenance))
-        .collect();
-
-    if let Some(route) = route_id(subject) {
-        let attached = attached_listeners(context, &route);
-        relevant.retain(|traffic| {
-            let is_attached = traffic.listeners.iter().any(|name| attached.contains(&name));
-            is_attached && !traffic.reaches_routes && is_idle(context, &traffic.ir_key, &route)
-        });
+    let mut relevant = if let Some(route) = route_id(subject) {
+        let mut attached = listeners::index::of_listeners(context, attached_listeners(context, &route));
+        attached.retain(|traffic| !traffic.reaches_routes && is_idle(context, &traffic.ir_key, &route));
+        attached
     } else if has_listeners(subject) {
         // Merged Gateways share their proxies.
-        relevant.retain(|traffic| traffic.parents.iter().any(|parent| parent.is_same_object(subject)));
-    }
+        listeners::index::of_parent(context, subject)
+    } else if subject.kind == "GatewayClass" {
+        listeners::index::of_fleets(context, provenance.keys())
+    } else {
+        listeners::index::blaming(context, subject)
+    };
+    relevant.retain(|traffic| is_on_generated_port(traffic, provenance));
     relevant
 }
 
 /// Whether `traffic` arrives at one of the Envoy listeners in `provenance`.
-pub(super) fn is_on_generated_port(traffic: &ListenerTraffic, provenance: &Provenance) -> bool {
+pub(super) fn is_on_generated_port(traffic: &ListenerTraffic, provenance: &ResourceSets) -> bool {
     let Some(generated) = provenance.get(&traffic.ir_key) else {
         return false;
     };
-    traffic
-        .envoy_names
-        .iter()
-        .any(|name| generated.listeners.contains(name))
+    !traffic.envoy_names.is_disjoint(&generated.listeners)
 }
 
 /// The IR names of the listeners that `route` is attached to.
@@ -111,7 +109,7 @@ fn is_idle(context: &ExplainContext<'_>, ir_key: &Arc<str>, route: &RouteId) -> 
 pub(super) fn problems(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
-    provenance: &Provenance,
+    provenance: &ResourceSets,
     is_parent: bool,
 ) -> Vec<Problem> {
     let listener_problems = listener_traffic(context, subject, provenance)
@@ -136,7 +134,7 @@ pub(super) fn problems(
 }
 
 /// The problems about the traffic of those rules of `route` that `provenance` includes.
-fn route_problems(context: &ExplainContext<'_>, route: &RouteId, provenance: &Provenance) -> Vec<Problem> {
+fn route_problems(context: &ExplainContext<'_>, route: &RouteId, provenance: &ResourceSets) -> Vec<Problem> {
     let Some(candidates) = rule_problems(context).get(route) else {
         return Vec::new();
     };
@@ -155,35 +153,36 @@ fn route_problems(context: &ExplainContext<'_>, route: &RouteId, provenance: &Pr
     problems
 }
 
-/// Whether the traffic of `route` concerns `parent`, whose proxies serve it. Merged Gateways share their proxies.
-pub(super) fn is_route_of(context: &ExplainContext<'_>, route: &RouteId, parent: &ReportedObject) -> bool {
-    parent.kind != "Gateway" || names_gateway(context, route, parent)
-}
-
-/// Whether one of the parents of `route` is `gateway`, or a ListenerSet of it.
-fn names_gateway(context: &ExplainContext<'_>, route: &RouteId, gateway: &ReportedObject) -> bool {
-    let key = gateway.object_key();
-    let route = context.outcome.translation.routes.get(route);
-    route.is_some_and(|route| route.gateways().any(|parent| *parent == key))
-}
-
 /// The problems of all Routes in the fleets of `provenance` that are on `subject`, or have it as their backend.
 fn problems_that_blame(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
-    provenance: &Provenance,
+    provenance: &ResourceSets,
 ) -> Vec<Problem> {
+    let all = rule_problems(context);
+    let by_object = context.memo.once(|| {
+        let mut by_object: BTreeMap<KindAndKey, BTreeSet<(RouteId, usize)>> = BTreeMap::new();
+        for (route, of_route) in all {
+            for (position, found) in of_route.iter().enumerate() {
+                for blamed in found.backend.iter().chain([&found.problem.object]) {
+                    let places = by_object.entry((blamed.kind.clone(), blamed.object_key())).or_default();
+                    places.insert((route.clone(), position));
+                }
+            }
+        }
+        by_object
+    });
+
     let mut problems = Vec::new();
-    for RuleProblem {
-        ir_key,
-        backend,
-        problem,
-        ..
-    } in rule_problems(context).values().flatten()
+    for (route, position) in by_object
+        .get(&(subject.kind.clone(), subject.object_key()))
+        .into_iter()
+        .flatten()
     {
-        let is_its_backend = backend.as_ref().is_some_and(|backend| backend.is_same_object(subject));
-        if provenance.contains_key(ir_key) && (is_its_backend || problem.object.is_same_object(subject)) {
-            problems.push(problem.clone());
+        if let Some(found) = all.get(route).and_then(|of_route| of_route.get(*position))
+            && provenance.contains_key(&found.ir_key)
+        {
+            problems.push(found.problem.clone());
         }
     }
     problems
@@ -193,7 +192,7 @@ fn problems_that_blame(
 pub(super) fn distributions(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
-    provenance: &Provenance,
+    provenance: &ResourceSets,
 ) -> Vec<Distribution> {
     let Some(route) = route_id(subject) else {
         return if has_listeners(subject) {
@@ -222,7 +221,7 @@ pub(super) fn distributions(
 fn listener_distributions(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
-    provenance: &Provenance,
+    provenance: &ResourceSets,
 ) -> Vec<Distribution> {
     listener_traffic(context, subject, provenance)
         .into_iter()
@@ -231,7 +230,11 @@ fn listener_distributions(
 }
 
 /// What became of the datagrams of a UDPRoute in each fleet.
-fn datagram_distributions(context: &ExplainContext<'_>, route: &RouteId, provenance: &Provenance) -> Vec<Distribution> {
+fn datagram_distributions(
+    context: &ExplainContext<'_>,
+    route: &RouteId,
+    provenance: &ResourceSets,
+) -> Vec<Distribution> {
     let Some(route) = context.outcome.translation.routes.get(route) else {
         return Vec::new();
     };
@@ -242,7 +245,11 @@ fn datagram_distributions(context: &ExplainContext<'_>, route: &RouteId, provena
 }
 
 /// Why the counts of the fleets in `provenance` may be incomplete, one sentence each.
-pub(super) fn log_gaps(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> Vec<String> {
+pub(super) fn log_gaps(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    provenance: &ResourceSets,
+) -> Vec<String> {
     let Some(live) = context.live else {
         return Vec::new();
     };
@@ -298,7 +305,7 @@ struct RoutePast<'h> {
 }
 
 impl<'h> RoutePast<'h> {
-    fn new(context: &ExplainContext<'h>, route: &RouteId, provenance: &Provenance) -> Option<Self> {
+    fn new(context: &ExplainContext<'h>, route: &RouteId, provenance: &ResourceSets) -> Option<Self> {
         let history = context.live?.history.as_ref()?;
         let mut intervals = Vec::new();
         let mut last_request = None;
@@ -339,7 +346,7 @@ impl<'h> RoutePast<'h> {
 pub(super) fn past_notes(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
-    provenance: &Provenance,
+    provenance: &ResourceSets,
     problems: &[Problem],
 ) -> Vec<String> {
     const LATELY_SECONDS: u64 = 30 * 60;
@@ -385,7 +392,7 @@ pub(super) fn past_notes(
 pub(super) fn idle_note(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
-    provenance: &Provenance,
+    provenance: &ResourceSets,
 ) -> Option<String> {
     let route = route_id(subject)?;
     if !provenance.keys().all(|ir_key| context.has_request_log(ir_key)) {

@@ -15,6 +15,7 @@ use gateway_evidence::requests::{MIN_STREAK, OutcomeGroup, RequestOutcome, RuleR
 use gateway_findings::catalogue;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
+use gateway_translate::decision::ParentDecision;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_xds::request_log::RequestLogLine;
 
@@ -218,9 +219,9 @@ pub(super) fn at_listener(
 
 /// The problem for request headers over the limit of the rule's listener.
 fn headers_too_large(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Option<Problem> {
-    let fleets = rule.context.outcome.translation.fleets.values();
-    let gateways = fleets.flat_map(|fleet| &fleet.gateways);
-    let listeners = gateways.filter_map(|gateway| Some((&**gateway, gateway.listener(&rule.listener.ir_name)?)));
+    let mut fleets = rule.route.parents.iter().filter_map(ParentDecision::ir_key);
+    let listener = fleets.find_map(|ir_key| rule.context.listener_in_fleet(ir_key, &rule.listener.ir_name));
+    let listeners = listener.into_iter();
     request_headers::too_large(rule.context, listeners, outcome)
 }
 

@@ -116,7 +116,7 @@ struct FailingListeners<'a> {
 impl<'a> FailingListeners<'a> {
     fn new(context: &'a ExplainContext<'a>, listeners: &'a [GatewayListener<'a>]) -> Option<Self> {
         let &(gateway, first) = listeners.first()?;
-        let siblings = gateway.listeners_of(&first.parent);
+        let siblings = context.listeners_of(gateway, &first.parent);
         let index = siblings.iter().position(|sibling| sibling.ir_name == first.ir_name)?;
         Some(Self {
             context,

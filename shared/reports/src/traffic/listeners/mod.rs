@@ -1,9 +1,11 @@
 //! What arrives at each listener, and the problems for traffic that reaches no Route.
 
 mod handshakes;
+pub(crate) mod index;
 pub mod request_headers;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
@@ -76,12 +78,25 @@ impl Arrivals {
 type CountsByListeners<'f> = BTreeMap<(&'f Arc<str>, Vec<&'f str>), ListenerCounts<'f>>;
 
 /// The traffic of every listener that has had any.
-pub(crate) fn all_traffic<'f>(context: &'f ExplainContext<'_>) -> &'f [ListenerTraffic] {
+fn all_traffic<'f>(context: &'f ExplainContext<'_>) -> &'f [ListenerTraffic] {
     context.listener_traffic.get_or_init(|| {
         let groups = count_by_listeners(context);
+        let counts: Vec<&ListenerCounts<'_>> = groups.values().collect();
+        let mut by_listener: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
+        for (position, (ir_key, names)) in groups.keys().enumerate() {
+            for name in names {
+                by_listener.entry((&***ir_key, *name)).or_default().push(position);
+            }
+        }
+
         let mut traffic = Vec::new();
-        for ((ir_key, names), counts) in &groups {
-            traffic.extend(evaluate(context, ir_key, counts, successes_at(&groups, ir_key, names)));
+        for ((ir_key, names), own_counts) in &groups {
+            let mut sharing: BTreeSet<usize> = BTreeSet::new();
+            for name in names {
+                sharing.extend(by_listener.get(&(&***ir_key, *name)).into_iter().flatten());
+            }
+            let successes = successes_of(sharing.into_iter().filter_map(|position| counts.get(position).copied()));
+            traffic.extend(evaluate(context, ir_key, own_counts, successes));
         }
         traffic
     })
@@ -100,7 +115,7 @@ fn count_by_listeners<'f>(context: &ExplainContext<'f>) -> CountsByListeners<'f>
         let Some(listener) = logged_listener(&id.rule) else {
             continue;
         };
-        let listeners = ir_listeners(xds, listener);
+        let listeners = ir_listeners(context, &id.ir_key, xds, listener);
         let names = listeners.iter().map(|core| core.name.as_str()).collect();
 
         let counts = groups.entry((&id.ir_key, names)).or_default();
@@ -140,38 +155,98 @@ struct Successes {
     routed_requests: u64,
 }
 
-/// The successes of all `groups` of a fleet that share a listener with `names`.
-fn successes_at(groups: &CountsByListeners<'_>, ir_key: &Arc<str>, names: &[&str]) -> Successes {
+/// The successes of all `groups`, which share a listener.
+fn successes_of<'g>(groups: impl Iterator<Item = &'g ListenerCounts<'g>>) -> Successes {
     let mut successes = Successes::default();
-    for ((other_key, other_names), counts) in groups {
-        if *other_key == ir_key && other_names.iter().any(|name| names.contains(name)) {
-            successes.accepted_connections += counts.connections.recent.succeeded;
-            successes.routed_requests += counts.requests.recent.succeeded;
-        }
+    for counts in groups {
+        successes.accepted_connections += counts.connections.recent.succeeded;
+        successes.routed_requests += counts.requests.recent.succeeded;
     }
     successes
 }
 
-/// The IR listeners that the traffic of `id` was meant for.
-fn ir_listeners<'f>(xds: &'f Xds, id: ListenerId<'_>) -> Vec<&'f CoreListenerDetails> {
-    let is_on_port = |core: &CoreListenerDetails| core.port == u32::from(id.port);
-    let is_chain = |name: &str| id.scope() == ListenerScope::Chain(name);
-    let lacks_chain = id.scope() == ListenerScope::NoChain;
-    let mut listeners = Vec::new();
-    for listener in &xds.http {
-        // Port 0 stands for any port. Listeners without TLS share a filter chain.
-        let has_port = id.port == 0 || is_on_port(&listener.core);
-        let has_chain = lacks_chain || listener.tls.is_none() || is_chain(&listener.core.name);
-        if has_port && has_chain {
-            listeners.push(&listener.core);
+/// The positions of the IR listeners on one port.
+#[derive(Default)]
+struct PortListeners {
+    http: Vec<usize>,
+    /// The HTTP listeners without TLS. They share a filter chain.
+    plain_http: Vec<usize>,
+    tcp: Vec<usize>,
+    /// The TCP listeners, by the names of their routes. Each of those has a filter chain.
+    tcp_by_route: BTreeMap<String, Vec<usize>>,
+    /// Whether one of them rejects connections without a PROXY header.
+    requires_proxy_header: bool,
+}
+
+/// The listeners of `xds`, which is the IR of the fleet `ir_key`, by port. Port 0 has all HTTP listeners.
+fn listeners_by_port(context: &ExplainContext<'_>, ir_key: &str, xds: &Xds) -> Rc<BTreeMap<u32, PortListeners>> {
+    context.memo.get(ir_key, || {
+        let mut by_port: BTreeMap<u32, PortListeners> = BTreeMap::new();
+        for (position, listener) in xds.http.iter().enumerate() {
+            for port in BTreeSet::from([0, listener.core.port]) {
+                let on_port = by_port.entry(port).or_default();
+                on_port.http.push(position);
+                if listener.tls.is_none() {
+                    on_port.plain_http.push(position);
+                }
+            }
+            by_port.entry(listener.core.port).or_default().requires_proxy_header |= listener
+                .proxy_protocol
+                .as_ref()
+                .is_some_and(|settings| !settings.optional);
         }
-    }
-    for listener in xds.tcp.iter().filter(|listener| is_on_port(&listener.core)) {
-        if lacks_chain || listener.routes.iter().any(|route| is_chain(&route.name)) {
-            listeners.push(&listener.core);
+        for (position, listener) in xds.tcp.iter().enumerate() {
+            let on_port = by_port.entry(listener.core.port).or_default();
+            on_port.tcp.push(position);
+            on_port.requires_proxy_header |= listener
+                .proxy_protocol
+                .as_ref()
+                .is_some_and(|settings| !settings.optional);
+            for route in &listener.routes {
+                on_port
+                    .tcp_by_route
+                    .entry(route.name.clone())
+                    .or_default()
+                    .push(position);
+            }
         }
+        by_port
+    })
+}
+
+/// The IR listeners that the traffic of `id` was meant for. Port 0 stands for any port.
+fn ir_listeners<'f>(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    xds: &'f Xds,
+    id: ListenerId<'_>,
+) -> Vec<&'f CoreListenerDetails> {
+    let by_port = listeners_by_port(context, ir_key, xds);
+    let Some(on_port) = by_port.get(&u32::from(id.port)) else {
+        return Vec::new();
+    };
+    let mut http: BTreeSet<usize> = on_port.plain_http.iter().copied().collect();
+    let mut tcp: BTreeSet<usize> = BTreeSet::new();
+    match id.scope() {
+        ListenerScope::NoChain => {
+            http.extend(&on_port.http);
+            tcp.extend(&on_port.tcp);
+        }
+        ListenerScope::Chain(name) => {
+            let named = context.http_listener_position(ir_key, name);
+            http.extend(named.filter(|position| on_port.http.binary_search(position).is_ok()));
+            tcp.extend(on_port.tcp_by_route.get(name).into_iter().flatten());
+        }
+        ListenerScope::Routed => {}
     }
-    listeners
+
+    let http = http
+        .into_iter()
+        .filter_map(|position| Some(&xds.http.get(position)?.core));
+    let tcp = tcp
+        .into_iter()
+        .filter_map(|position| Some(&xds.tcp.get(position)?.core));
+    http.chain(tcp).collect()
 }
 
 /// Judges `counts`. `successes` include those of other counts that may be meant for one of its listeners.
@@ -181,7 +256,11 @@ fn evaluate(
     counts: &ListenerCounts<'_>,
     successes: Successes,
 ) -> Option<ListenerTraffic> {
-    let listeners = gateway_listeners(context, ir_key, &counts.listeners)?;
+    let of_gateways = counts
+        .listeners
+        .iter()
+        .filter_map(|core| context.listener_in_fleet(ir_key, &core.name));
+    let listeners: Vec<GatewayListener<'_>> = of_gateways.collect();
     let first = counts.listeners.first()?;
     let xds = context.outcome.translation.xds.get(ir_key)?;
     let connections = Arrivals {
@@ -211,30 +290,12 @@ fn evaluate(
             .map(|(_, listener)| Arc::clone(&listener.ir_name))
             .collect(),
         parents: parents_of(context, &listeners),
-        envoy_names: envoy_names(xds, first)?,
+        envoy_names: envoy_names(context, ir_key, xds, first)?,
         reaches_routes: successes.routed_requests > 0,
         distributions,
         problems,
         setting_notes: request_headers::setting_notes(&names, &counts.requests.recent),
     })
-}
-
-/// The listeners of the fleet's Gateways that `ir_listeners` are made from.
-fn gateway_listeners<'f>(
-    context: &ExplainContext<'f>,
-    ir_key: &str,
-    ir_listeners: &[&CoreListenerDetails],
-) -> Option<Vec<GatewayListener<'f>>> {
-    let gateways = &context.outcome.translation.fleets.get(ir_key)?.gateways;
-    let mut listeners = Vec::new();
-    for core in ir_listeners {
-        listeners.extend(
-            gateways
-                .iter()
-                .find_map(|gateway| Some((&**gateway, gateway.listener(&core.name)?))),
-        );
-    }
-    Some(listeners)
 }
 
 /// The Gateway of each listener, and the Gateway or ListenerSet that declares it.
@@ -248,18 +309,24 @@ fn parents_of(context: &ExplainContext<'_>, listeners: &[GatewayListener<'_>]) -
 }
 
 /// The names that the Envoy listener on the port of `listener` may have, in either naming scheme.
-fn envoy_names(xds: &Xds, listener: &CoreListenerDetails) -> Option<Vec<String>> {
+fn envoy_names(
+    context: &ExplainContext<'_>,
+    ir_key: &Arc<str>,
+    xds: &Xds,
+    listener: &CoreListenerDetails,
+) -> Option<Rc<BTreeSet<String>>> {
     let whole_port = ListenerId {
         counts_connections: true,
         port: u16::try_from(listener.port).ok()?,
         chain: "",
     };
-    let mut names: Vec<String> = ir_listeners(xds, whole_port)
-        .iter()
-        .map(|core| core.name.clone())
-        .collect();
-    names.push(format!("tcp-{}", listener.external_port));
-    Some(names)
+    let key = (Arc::clone(ir_key), listener.port, listener.external_port);
+    Some(context.memo.get(&key, || {
+        let on_port = ir_listeners(context, ir_key, xds, whole_port);
+        let mut names: BTreeSet<String> = on_port.iter().map(|core| core.name.clone()).collect();
+        names.insert(format!("tcp-{}", listener.external_port));
+        names
+    }))
 }
 
 /// `connections`, with those that lacked a required PROXY header separated from those that sent nothing. Envoy logs
@@ -272,7 +339,7 @@ fn with_proxy_headers(
 ) -> RuleRequests {
     let mut connections = connections.clone();
     let xds = context.outcome.translation.xds.get(ir_key);
-    if !xds.is_some_and(|xds| requires_proxy_header(xds, core.port)) {
+    if !xds.is_some_and(|xds| requires_proxy_header(context, ir_key, xds, core.port)) {
         return connections;
     }
     let admins = context.admin_facts(ir_key);
@@ -295,17 +362,9 @@ fn with_proxy_headers(
 }
 
 /// Whether a listener on `port` rejects connections without a PROXY header.
-fn requires_proxy_header(xds: &Xds, port: u32) -> bool {
-    let http = xds
-        .http
-        .iter()
-        .map(|listener| (&listener.core, &listener.proxy_protocol));
-    let tcp = xds
-        .tcp
-        .iter()
-        .map(|listener| (&listener.core, &listener.proxy_protocol));
-    http.chain(tcp)
-        .any(|(core, settings)| core.port == port && settings.as_ref().is_some_and(|settings| !settings.optional))
+fn requires_proxy_header(context: &ExplainContext<'_>, ir_key: &str, xds: &Xds, port: u32) -> bool {
+    let by_port = listeners_by_port(context, ir_key, xds);
+    by_port.get(&port).is_some_and(|on_port| on_port.requires_proxy_header)
 }
 
 /// Listeners whose traffic is judged together.

@@ -41,7 +41,7 @@ pub(super) fn of_cluster<'f>(
     cluster: &'f str,
 ) -> Vec<ClusterUser<'f>> {
     let mut users = Vec::new();
-    for route in possible_users(context, &BTreeSet::from([cluster])) {
+    for route in possible_users(context, ir_key, &BTreeSet::from([cluster])) {
         let user = |rule, service, settings| ClusterUser {
             context,
             ir_key,

@@ -172,7 +172,7 @@ fn needed_ports(
     }
 
     if subject.kind == "Gateway"
-        && let Some(gateway) = translation.gateway(&subject.object_key())
+        && let Some(gateway) = context.gateway(&subject.object_key())
     {
         needed.retain(|needed| {
             let mut own = gateway.listeners.iter();
