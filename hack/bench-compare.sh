@@ -72,6 +72,7 @@ together() {
     echo "error: a local cluster is already up: stop it with 'hack/cluster.sh down'" >&2
     exit 1
   fi
+  command -v kubectl >/dev/null || PATH=$(dirname "$(hack/tools.py get kubectl)"):$PATH
   trap stop_clusters EXIT
   export KEEP=1 BESIDE=1
   GATEWAY_CLUSTER_DIR=${directories[0]} measure "${planes[0]}" "$results-${planes[0]}.json"

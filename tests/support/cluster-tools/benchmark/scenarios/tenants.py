@@ -188,4 +188,6 @@ def tenants(setup: Setup) -> Figures:
         record("endpoint_beside_renewal", endpoints_beside_renewals(setup, all_tenants))
         record("rollout_beside_renewals", rollouts_beside_renewals(setup, all_tenants))
     envoy_rss = setup.fleet.per_proxy(rss(setup.fleet.envoys()))
+    # Last, because a route's first request creates its statistics.
+    figures["not_served"] = sum(not all(all_tenants.responses(number)) for number in range(setup.tenants))
     return figures | {"peak_rss_mib": round(peak_rss(processes), 1), "envoy_rss_mib": round(envoy_rss, 1)}

@@ -1,6 +1,7 @@
 """Gateways, with their GatewayClasses and EnvoyProxies."""
 
 from gateway_testing.data import Json
+from gateway_testing.manifests import GATEWAY_API
 from gateway_testing.shapes import objects as build
 from gateway_testing.shapes.model import Shape, each
 
@@ -31,6 +32,16 @@ def _merged(name: str, version: int) -> list[Json]:
     return _gateway_with_route(name, version, listeners=[listener])
 
 
+def _policy_of_all_gateways(_size: int, version: int) -> list[Json]:
+    selector = {"group": GATEWAY_API, "kind": "Gateway", "matchLabels": {"tier": "edge"}}
+    return [build.manifest("BackendTrafficPolicy", "all", spec={"targetSelectors": [selector], **build.timeout(version)})]
+
+
+def _labeled_gateway(name: str, version: int) -> list[Json]:
+    gateway, route = _gateway_with_route(name, version)
+    return [build.with_metadata(gateway, labels={"tier": "edge"}), route]
+
+
 def _missing_parent(name: str, version: int) -> list[Json]:
     return [build.gateway(f"{name}x"), build.web_route(name, version, parentRefs=[{"name": name}])]
 
@@ -43,6 +54,7 @@ SHAPES = [
         lambda _size, version: [_class_with_proxy(build.CLASS), _envoy_proxy(build.CLASS, version)],
         has_many_fleets=True,
     ),
+    Shape("gateways-of-one-policy", _labeled_gateway, _policy_of_all_gateways, has_many_fleets=True),
     Shape("gateway-classes", _own_class, has_many_fleets=True),
     Shape(
         "merged-gateways",

@@ -2,7 +2,7 @@
 
 from gateway_testing.data import Json
 from gateway_testing.shapes import objects as build
-from gateway_testing.shapes.model import Shape, each, item_index
+from gateway_testing.shapes.model import Shape, each, item_index, item_name
 
 NAMES_PER_TENANT = 16
 FIRST_PORT = 21_000
@@ -41,8 +41,7 @@ def _set_with_route(name: str, listener: Json, version: int = 0) -> list[Json]:
 
 def _http_set(name: str, version: int) -> list[Json]:
     """An edit admits the Routes of another namespace."""
-    names = {"key": "kubernetes.io/metadata.name", "operator": "In", "values": [build.NAMESPACE, f"v{version}"]}
-    allowed = {"namespaces": {"from": "Selector", "selector": {"matchExpressions": [names]}}}
+    allowed = build.selected_namespaces("kubernetes.io/metadata.name", build.NAMESPACE, f"v{version}")
     return _set_with_route(
         name, build.listener("HTTP", build.HTTP_PORT, hostname=f"{name}.example.com", allowedRoutes=allowed)
     )
@@ -66,13 +65,51 @@ def _own_port(name: str, version: int, protocol: str) -> list[Json]:
     ]
 
 
-def _client_validation(name: str, version: int) -> list[Json]:
+def _client_validation(name: str, version: int, target: Json) -> list[Json]:
     settings = {
         "tls": {"clientValidation": {"caCertificateRefs": [build.reference("ConfigMap", name)]}},
         "timeout": {"http": {"idleTimeout": f"{60 + version}s"}},
     }
-    policy = build.policy("ClientTrafficPolicy", name, build.reference("ListenerSet", name), settings)
-    return [*_https_set(name, name), _own_secret(name, name), policy, build.ca_config_map(name, version)]
+    return [build.policy("ClientTrafficPolicy", name, target, settings), build.ca_config_map(name, version)]
+
+
+def _own_client_ca(name: str, version: int) -> list[Json]:
+    validation = _client_validation(name, version, build.reference("ListenerSet", name))
+    return [*_https_set(name, name), _own_secret(name, name), *validation]
+
+
+def _granted_certificate(name: str, version: int) -> list[Json]:
+    listener = build.https_listener(f"{name}.example.com", {"name": name, "namespace": "certificates"})
+    targets = [build.reference("Secret", name), build.reference("Secret", f"{name}-v{version}")]
+    return [
+        *_set_with_route(name, listener),
+        build.tls_secret(name, [f"{name}.example.com"], version, "certificates"),
+        build.grant(name, "ListenerSet", build.NAMESPACE, *targets, namespace="certificates"),
+    ]
+
+
+def _selected_set(name: str, version: int) -> list[Json]:
+    listener = build.listener("HTTP", build.HTTP_PORT, hostname=f"{name}.example.com")
+    namespace = build.namespace_object(name, served="yes", tier=str(version))
+    return [namespace, build.listener_set(name, listener, namespace=name)]
+
+
+def _gateway_that_selects_sets(_size: int, version: int) -> list[Json]:
+    return [build.gateway(allowedListeners=build.selected_namespaces("served", "yes", f"v{version}"))]
+
+
+def _redirecting_set(name: str, version: int) -> list[Json]:
+    """Its hostname redirects from the Gateway's HTTP listener to its own."""
+    redirect = {"scheme": "https", "port": build.HTTPS_PORT, "statusCode": 301 + version % 2}
+    rule = {"filters": [{"type": "RequestRedirect", "requestRedirect": redirect}]}
+    route = build.route(f"{name}-http", rule, hostnames=[f"{name}.example.com"])
+    return [*_https_set(name, name), _own_secret(name, name), route]
+
+
+def _certificate_of_all_names(size: int, version: int) -> list[Json]:
+    hostnames = [f"{item_name(index)}.example.com" for index in range(size)]
+    listener = build.https_listener("*.example.com", {"name": "all"})
+    return [build.gateway(build.GATEWAY, listener), build.tls_secret("all", hostnames, version)]
 
 
 def _client_policy_of_gateway(_size: int, version: int) -> list[Json]:
@@ -100,7 +137,16 @@ SHAPES = [
         ],
         problems=each("ListenerSet EGX-1206", but=1),
     ),
-    Shape("client-certificates", _client_validation),
+    Shape("client-certificates", _own_client_ca),
+    Shape(
+        "listeners-of-one-client-ca",
+        lambda name, version: [*_https_set(name, name), _own_secret(name, name, version)],
+        lambda _size, version: _client_validation("all", version, build.reference("Gateway", build.GATEWAY)),
+    ),
+    Shape("granted-certificates", _granted_certificate),
+    Shape("names-of-one-certificate", lambda name, version: [build.web_route(name, version)], _certificate_of_all_names),
+    Shape("selected-listener-sets", _selected_set, _gateway_that_selects_sets),
+    Shape("https-redirects", _redirecting_set),
     Shape("tcp-ports", lambda name, version: _own_port(name, version, "TCP")),
     Shape("udp-ports", lambda name, version: _own_port(name, version, "UDP")),
 ]

@@ -43,6 +43,12 @@ def namespace_object(name: str, **labels: str) -> Json:
     return with_metadata(manifest("Namespace", name), labels={"kubernetes.io/metadata.name": name, **labels})
 
 
+def selected_namespaces(label: str, *values: str) -> Json:
+    """For `allowedRoutes` and `allowedListeners`."""
+    expression = {"key": label, "operator": "In", "values": list(values)}
+    return {"namespaces": {"from": "Selector", "selector": {"matchExpressions": [expression]}}}
+
+
 def reference(kind: str, name: str, **fields: object) -> Json:
     return {"group": API_VERSIONS[kind].rpartition("/")[0], "kind": kind, "name": name, **fields}
 

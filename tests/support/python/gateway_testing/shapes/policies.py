@@ -6,7 +6,7 @@ import json
 
 from gateway_testing.data import Json
 from gateway_testing.shapes import objects as build
-from gateway_testing.shapes.model import Shape
+from gateway_testing.shapes.model import Shape, item_name
 
 
 def _route_with(kind: str, name: str, settings: Json) -> list[Json]:
@@ -46,6 +46,44 @@ def _jwt(name: str, version: int) -> list[Json]:
     return [*objects, build.manifest("ConfigMap", name, data={"jwks": keys})]
 
 
+def _policy_of_all_keys(size: int, version: int) -> list[Json]:
+    secrets = [{"name": item_name(index)} for index in range(size)]
+    settings = {"apiKeyAuth": {"credentialRefs": secrets, "extractFrom": [{"headers": [f"x-key-{version}"]}]}}
+    return _route_with("SecurityPolicy", "all", settings)
+
+
+def _protected_path(name: str, version: int) -> list[Json]:
+    rule = build.rule(build.backend_ref("web"), version, matches=[{"path": {"value": f"/{name}"}}])
+    allowed = {"action": "Allow", "principal": {"clientCIDRs": [f"{build.address(version)}/32"]}}
+    settings = {"authorization": {"defaultAction": "Deny", "rules": [allowed]}}
+    policy = build.policy("SecurityPolicy", name, build.reference("HTTPRoute", name), settings)
+    return [build.route(name, rule, hostnames=["shop.example.com"]), policy]
+
+
+def _oidc_client(name: str, version: int) -> list[Json]:
+    """Its provider needs no discovery."""
+    issuer = "https://login.example.com"
+    provider = {
+        "issuer": issuer,
+        "authorizationEndpoint": f"{issuer}/authorize",
+        "tokenEndpoint": f"{issuer}/token",
+        "backendRefs": [build.backend_ref("login")],
+    }
+    settings = {"oidc": {"provider": provider, "clientID": name, "clientSecret": {"name": name}}}
+    return [*_route_with("SecurityPolicy", name, settings), build.secret(name, {"client-secret": f"v{version}"})]
+
+
+def _oidc_provider(_size: int, version: int) -> list[Json]:
+    key = build.secret("envoy-oidc-hmac", {"hmac-secret": f"{version:032}"}, "envoy-gateway-system")
+    return [key, *build.backend("login", version)]
+
+
+def _error_page(name: str, _version: int) -> list[Json]:
+    body = {"type": "ValueRef", "valueRef": build.reference("ConfigMap", "page")}
+    override = {"match": {"statusCodes": [{"type": "Value", "value": 503}]}, "response": {"body": body}}
+    return _route_with("BackendTrafficPolicy", name, {"responseOverride": [override]})
+
+
 def _external_auth(name: str, version: int) -> list[Json]:
     authorizer = {"backendRefs": [build.backend_ref("authorizer")], "path": f"/{name}/{version}"}
     return _route_with("SecurityPolicy", name, {"extAuth": {"http": authorizer}})
@@ -75,7 +113,15 @@ SHAPES = [
         lambda name, _version: _basic_auth(name, "users"),
         lambda _size, version: [_users("users", version)],
     ),
+    Shape("secrets-of-one-policy", lambda name, version: [build.secret(name, {name: f"{name}-{version}"})], _policy_of_all_keys),
+    Shape("protected-paths", _protected_path),
     Shape("jwt-providers", _jwt),
+    Shape("clients-of-one-oidc-provider", _oidc_client, _oidc_provider),
+    Shape(
+        "policies-of-one-error-page",
+        _error_page,
+        lambda _size, version: [build.manifest("ConfigMap", "page", data={"response.body": f"version {version}"})],
+    ),
     Shape("policies-of-one-authorizer", _external_auth, lambda _size, version: build.backend("authorizer", version)),
     Shape("external-processors", _processor),
     Shape("lua-scripts", _lua),

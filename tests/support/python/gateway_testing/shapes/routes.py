@@ -46,8 +46,7 @@ def _selected_namespace(name: str, version: int) -> list[Json]:
 
 
 def _selecting_gateway(_size: int, version: int) -> list[Json]:
-    selector = {"matchExpressions": [{"key": "served", "operator": "In", "values": ["yes", f"v{version}"]}]}
-    allowed = {"namespaces": {"from": "Selector", "selector": selector}}
+    allowed = build.selected_namespaces("served", "yes", f"v{version}")
     return [build.gateway(build.GATEWAY, build.listener("HTTP", 8080, name="selected", allowedRoutes=allowed))]
 
 
@@ -61,6 +60,15 @@ def _page(name: str, body: str) -> list[Json]:
 
 def _route_to_page(name: str, page: str) -> Json:
     return build.route(name, {"filters": [extension_ref(page)]})
+
+
+def _injected_credential(name: str, version: int) -> list[Json]:
+    injection = {"credentialInjection": {"credential": {"valueRef": {"name": name}}}}
+    return [
+        build.route(name, build.rule(build.backend_ref("web"), filters=[extension_ref(name)])),
+        build.manifest("HTTPRouteFilter", name, spec=injection),
+        build.secret(name, {"credential": f"Bearer {name}-{version}"}),
+    ]
 
 
 def _mirror(name: str, version: int) -> list[Json]:
@@ -123,6 +131,7 @@ SHAPES = [
         lambda name, version: [_route_to_page(name, name), *_page(f"{name}x", str(version))],
         problems=each("HTTPRoute EGX-2205", "HTTPRouteFilter unused"),
     ),
+    Shape("injected-credentials", _injected_credential),
     Shape("mirrors-to-one-service", _mirror, lambda _size, version: build.backend("shadow", version)),
     Shape(
         "refused-route",
