@@ -45,7 +45,7 @@ impl ReadableObjects {
 pub struct Selection {
     links: Links,
     /// The policies on backends, by the backend's kind and key.
-    on_backends: BTreeMap<(&'static str, ObjectKey), Vec<GraphPart>>,
+    on_backends: BTreeMap<(String, ObjectKey), Vec<GraphPart>>,
     readable: ReadableObjects,
 }
 
@@ -149,12 +149,8 @@ impl Selection {
         let GraphPart::Backend(BackendTarget { kind, key, port: _ }) = backend else {
             return &[];
         };
-        for ((target_kind, target_key), policies) in &self.on_backends {
-            if kind == target_kind && key == target_key {
-                return policies;
-            }
-        }
-        &[]
+        let policies = self.on_backends.get(&(kind.clone(), key.clone()));
+        policies.map(Vec::as_slice).unwrap_or_default()
     }
 
     /// Adds an object and links it to the parents it declares.
@@ -212,11 +208,10 @@ impl Selection {
     /// Links `parent` to the listeners that it adds to `gateway`.
     fn link_listeners(&mut self, context: &ExplainContext<'_>, gateway: &ObjectKey, parent: &Parent) {
         let mut translations = std::iter::once(context).chain(context.adopted());
-        let Some(gateway_context) = translations.find_map(|context| context.outcome.translation.gateway(gateway))
-        else {
+        let Some(gateway_context) = translations.find_map(|context| context.gateway(gateway)) else {
             return;
         };
-        for listener in gateway_context.listeners_of(parent) {
+        for listener in context.listeners_of(gateway_context, parent) {
             let listener = GraphPart::Listener(parent.clone(), listener.listener.name.clone());
             self.links.link(&GraphPart::parent(parent), &listener);
         }
@@ -294,7 +289,7 @@ impl Selection {
         if let Some(target) = attached_to(kind, &key, section) {
             self.links.link(&target, policy);
         } else {
-            let policies = self.on_backends.entry((kind.names().1, key)).or_default();
+            let policies = self.on_backends.entry((kind.names().1.to_owned(), key)).or_default();
             policies.push(policy.clone());
         }
     }

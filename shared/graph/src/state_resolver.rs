@@ -250,11 +250,10 @@ impl<'f> StateResolver<'f> {
             ParentKind::Gateway => parent.key.clone(),
             ParentKind::ListenerSet => outcome.resources.listener_sets().get(&parent.key)?.gateway()?,
         };
-        let gateway_context = self
-            .contexts()
-            .find_map(|context| context.outcome.translation.gateway(&gateway))?;
-        let found = gateway_context
-            .listeners_of(parent)
+        let gateway_context = self.contexts().find_map(|context| context.gateway(&gateway))?;
+        let found = self
+            .context
+            .listeners_of(gateway_context, parent)
             .iter()
             .find(|listener| listener.listener.name == name)?;
         Some((gateway_context, found))

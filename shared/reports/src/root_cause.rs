@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 use crate::facts::ExplainContext;
 use crate::facts::provenance::GeneratedResources;
 
+/// How many of an object's Envoy listeners identify a cause. Each ListenerSet of a fleet has all of them.
+const MAX_LISTENERS_IN_CAUSE: usize = 64;
+
 /// The identity of a cause. It doesn't depend on counts, addresses or wording.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct CauseId {
@@ -78,7 +81,8 @@ pub(crate) fn blame_fleet<'p>(
         {
             let mut root = problem.code.problem(owner, problem.cause.clone());
             if scope == ProblemScope::Listener {
-                root = root.at(Vec::from_iter(generated.listeners.clone()).join(" "));
+                let names = generated.listeners.iter().take(MAX_LISTENERS_IN_CAUSE);
+                root = root.at(names.map(String::as_str).collect::<Vec<_>>().join(" "));
             }
             problem.caused_by = Some(Box::new(root));
         }

@@ -1,7 +1,7 @@
 //! Which fleet, and which socket of its proxies, a request is sent to.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
@@ -137,6 +137,7 @@ impl ListenerFit {
         context: &ExplainContext<'_>,
         request: &Request,
         routed: &RoutedGateways,
+        addressed: &BTreeSet<&str>,
         candidate: &Candidate<'_>,
     ) -> Self {
         let server_name_specificity = if request.secure {
@@ -148,7 +149,7 @@ impl ListenerFit {
         Self {
             agrees_on_tls: candidate.secure == request.secure,
             accepts_protocol: request.protocol.is_http() || !candidate.is_http,
-            has_address: has_address(context, &candidate.entry.ir_key, &request.address),
+            has_address: addressed.contains(&*candidate.entry.ir_key),
             route: routed.fit_at(candidate),
             is_port_known: !matches!(mapping, PortMapping::Assumed(_)),
             server_name_specificity,
@@ -235,11 +236,16 @@ pub(crate) fn find_entry_point(
         })
         .collect();
 
-    if let Some(missing) = missing_listener_with_better_route(context, request, &routed, &on_port) {
+    let mut addressed: BTreeSet<&str> = on_port.iter().map(|candidate| &*candidate.entry.ir_key).collect();
+    addressed.retain(|ir_key| has_address(context, ir_key, &request.address));
+
+    if addressed.is_empty()
+        && let Some(missing) = missing_listener_with_better_route(context, request, &routed, &on_port)
+    {
         return Ok(missing);
     }
     if !on_port.is_empty() {
-        return best_listener(context, request, &routed, &on_port);
+        return best_listener(context, request, &routed, &addressed, &on_port);
     }
     if let Some(missing) = missing_listener(context, request, gateway) {
         return Ok(missing);
@@ -261,12 +267,6 @@ fn missing_listener_with_better_route(
     routed: &RoutedGateways,
     on_port: &[&Candidate<'_>],
 ) -> Option<ListenerLookup> {
-    if on_port
-        .iter()
-        .any(|candidate| has_address(context, &candidate.entry.ir_key, &request.address))
-    {
-        return None;
-    }
     let best_served = on_port.iter().filter_map(|candidate| routed.fit_at(candidate)).max();
     routed
         .best_first
@@ -275,14 +275,15 @@ fn missing_listener_with_better_route(
         .find_map(|(gateway, _)| missing_listener(context, request, Some(gateway)))
 }
 
-/// The listener among those `on_port` that fits `request` best.
+/// The listener among those `on_port` that fits `request` best. The fleets `addressed` have the request's address.
 fn best_listener(
     context: &ExplainContext<'_>,
     request: &Request,
     routed: &RoutedGateways,
+    addressed: &BTreeSet<&str>,
     on_port: &[&Candidate<'_>],
 ) -> Result<ListenerLookup, AmbiguousGateway> {
-    let fit_of = |candidate: &Candidate<'_>| ListenerFit::new(context, request, routed, candidate);
+    let fit_of = |candidate: &Candidate<'_>| ListenerFit::new(context, request, routed, addressed, candidate);
     let best_fit = on_port.iter().map(|candidate| fit_of(candidate)).max();
     let mut best = on_port.iter().filter(|candidate| Some(fit_of(candidate)) == best_fit);
     let Some(first) = best.next() else {

@@ -10,7 +10,15 @@ use gateway_agent_history::journal::Journal;
 use gateway_api::any_object::AnyObject;
 use gateway_api::config::Config;
 use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_evidence::live::LiveEvidence;
+use gateway_fixtures::fleet_that_serves;
 use gateway_pipeline::{self as pipeline, Cache, PipelineOutput};
+use gateway_preview::preview;
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::Sources;
+use gateway_reports::facts::visibility::VisibleObjects;
+use gateway_reports::filter::Filter;
+use gateway_reports::grouped_status::GroupedStatus;
 use gateway_resources::{Resources, decode};
 use gateway_tests::plugin::plugin;
 use gateway_translate::status::object::{HeldFleets, Statuses};
@@ -159,6 +167,31 @@ impl Translator {
     }
 }
 
+/// The agent's answer to `status -A`, with a proxy for each fleet that has loaded everything.
+fn measure_live_status(output: &PipelineOutput, costs: &mut Costs) {
+    let mut live = LiveEvidence::default();
+    for (ir_key, snapshot) in &output.snapshots {
+        live.fleets
+            .insert(Arc::clone(ir_key), fleet_that_serves(&snapshot.table));
+    }
+    let sources = Sources::default();
+    let context = ExplainContext::new(output, &sources, Some(&live));
+    let (_, cost) = counted(|| GroupedStatus::new(&context, &Filter::default()));
+    costs.insert("live status -A".to_owned(), cost);
+}
+
+/// The agent's answer to `diff`, for all edits and additions of the sample together.
+fn measure_diff(sample: &Sample, translator: &Translator, costs: &mut Costs) {
+    let Translator { config, resources, .. } = translator;
+    let written: Vec<AnyObject> = sample
+        .changes
+        .iter()
+        .flat_map(|change| objects(&change.written))
+        .collect();
+    let (_, cost) = counted(|| preview(resources, &written, config, &VisibleObjects::Everything));
+    costs.insert("diff".to_owned(), cost);
+}
+
 fn measure_agent(sample: &Sample, costs: &mut Costs) {
     let file: EnvoyGateway =
         serde_json::from_value(json!({"extensionApis": sample.configuration["extensionApis"]})).unwrap();
@@ -166,6 +199,8 @@ fn measure_agent(sample: &Sample, costs: &mut Costs) {
     let first_objects = objects(&sample.manifests);
     let (mut translator, cost) = counted(|| Translator::start(config, first_objects));
     costs.insert("cold start".to_owned(), cost);
+    measure_live_status(&translator.output, costs);
+    measure_diff(sample, &translator, costs);
 
     for change in &sample.changes {
         let written = objects(&change.written);

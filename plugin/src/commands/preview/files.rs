@@ -1,6 +1,6 @@
 //! Previews a tree without a cluster: on its own, or against another revision of it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use gateway_api::any_object::AnyObject;
@@ -33,7 +33,8 @@ pub(super) fn admit(cluster: &TreeCluster) -> (Vec<AnyObject>, Vec<Finding>) {
     let refusals: Vec<&ManifestFinding> = cluster.objects.iter().flat_map(|decoded| &decoded.refused).collect();
 
     // What an API server would refuse is an error here, and replaces the warning about the same field.
-    let is_refused = |warning: &ManifestFinding| refusals.iter().any(|refusal| is_same_place(refusal, warning));
+    let refused_places: BTreeSet<_> = refusals.iter().copied().map(place_of).collect();
+    let is_refused = |warning: &ManifestFinding| refused_places.contains(&place_of(warning));
     let sources = Sources {
         faults: faults.iter().chain(refusals.iter().copied()).cloned().collect(),
         warnings: warnings
@@ -55,8 +56,8 @@ pub(super) fn admit(cluster: &TreeCluster) -> (Vec<AnyObject>, Vec<Finding>) {
     (accepted.map(|decoded| decoded.object.clone()).collect(), findings)
 }
 
-fn is_same_place(first: &ManifestFinding, second: &ManifestFinding) -> bool {
-    first.line == second.line && first.path == second.path && first.file == second.file
+fn place_of(finding: &ManifestFinding) -> (String, usize, String) {
+    (finding.file.clone(), finding.line, finding.path.clone())
 }
 
 /// Adds to the `preview` from a running cluster what only the files of `cluster` show.

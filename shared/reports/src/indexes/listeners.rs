@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::listener::tcp::TcpListener;
 use gateway_ir::listener::udp::UdpListener;
@@ -16,6 +16,7 @@ use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_translate::parent::Parent;
 use rustc_hash::FxHashMap;
 
+use super::memo::address_of;
 use crate::facts::ExplainContext;
 
 /// The positions of the listeners of one Gateway, including those of its ListenerSets.
@@ -69,7 +70,7 @@ impl<'a> ExplainContext<'a> {
     }
 
     fn gateway_listeners(&self, gateway: &GatewayContext) -> Rc<GatewayListeners> {
-        self.memo.get(&gateway.gateway.key(), || GatewayListeners::new(gateway))
+        self.memo.get(&address_of(gateway), || GatewayListeners::new(gateway))
     }
 
     /// The listener of `gateway` with this name in the IR.

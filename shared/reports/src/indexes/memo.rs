@@ -3,7 +3,7 @@
 use std::any::{Any, TypeId};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::panic::Location;
+use std::panic::{Location, UnwindSafe};
 use std::rc::Rc;
 
 /// The place of a call in the source, and the type of its table.
@@ -14,6 +14,9 @@ type TableId = (&'static Location<'static>, TypeId);
 pub(crate) struct Memo {
     tables: RefCell<BTreeMap<TableId, Box<dyn Any>>>,
 }
+
+// A value is stored only when it is complete. `dyn Any` would take this trait from the exported `ExplainContext`.
+impl UnwindSafe for Memo {}
 
 impl Memo {
     pub(crate) const fn new() -> Self {
@@ -57,9 +60,9 @@ impl Memo {
     }
 }
 
-/// A key for a part of the live evidence, which has no unique name. The evidence outlives the context, and never moves.
-pub(crate) fn address_of<T>(evidence: &T) -> usize {
-    std::ptr::from_ref(evidence).addr()
+/// A key for a part of a translation or of the live evidence. Both outlive the context, and never move.
+pub(crate) fn address_of<T>(part: &T) -> usize {
+    std::ptr::from_ref(part).addr()
 }
 
 #[cfg(test)]

@@ -739,7 +739,7 @@ mod tests {
     };
     use gateway_evidence::requests::{OutcomeGroup, RequestOutcome, RuleRequests};
     use gateway_findings::report::Verdict;
-    use gateway_fixtures::{checkout_route as subject, translate, with_class};
+    use gateway_fixtures::{checkout_route as subject, fleet_that_serves, translate, with_class};
     use gateway_pipeline::PipelineOutput;
     use gateway_resources::decode;
     use gateway_xds::table::ResourceType;
@@ -747,7 +747,7 @@ mod tests {
     use super::*;
     use crate::facts::provenance::GeneratedResources;
     use crate::facts::sources::Sources;
-    use crate::indexes::resource_sets::own;
+    use crate::indexes::resource_sets::{of_fleets, own};
 
     fn pieces() -> GeneratedResources {
         let names = |name: &str| [name.to_owned()].into_iter().collect();
@@ -852,6 +852,60 @@ mod tests {
             let provenance = own([("infra/edge".into(), pieces())].into());
             assert_eq!(layer(&context, &subject(), &provenance).verdict, verdict);
         }
+    }
+
+    /// A Gateway with `count` ListenerSets, each with its own port.
+    fn with_listener_sets(count: usize) -> PipelineOutput {
+        let mut text =
+            "apiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {name: edge, namespace: infra}\n\
+                        spec: {gatewayClassName: eg, allowedListeners: {namespaces: {from: All}}, \
+                        listeners: [{name: http, port: 80, protocol: HTTP}]}\n"
+                .to_owned();
+        for number in 0..count {
+            let port = 8000 + number;
+            text.push_str(&format!(
+                "---\napiVersion: gateway.networking.k8s.io/v1\nkind: ListenerSet\n\
+                 metadata: {{name: set-{number}, namespace: infra}}\n\
+                 spec: {{parentRef: {{name: edge}}, listeners: [{{name: http, port: {port}, protocol: HTTP}}]}}\n"
+            ));
+        }
+        translate(decode::applied("f", &with_class(&text)))
+    }
+
+    #[test]
+    fn listener_sets_each_get_the_first_problems_of_their_fleet_and_the_class_gets_all() {
+        let outcome = with_listener_sets(MAX_COMMON_PROBLEMS + 5);
+        let table = &outcome.snapshots["infra/edge"].table;
+        let mut fleet = fleet_that_serves(table);
+        if let MaybeKnown::Is(proxies) = &mut fleet.proxies
+            && let Some(MaybeKnown::Is(admin)) = &mut proxies[0].admin
+        {
+            admin.routes.clear();
+        }
+        let live = LiveEvidence {
+            fleets: [("infra/edge".into(), fleet)].into(),
+            ..LiveEvidence::default()
+        };
+        let sources = Sources::default();
+        let context = ExplainContext::new(&outcome, &sources, Some(&live));
+        let resources = of_fleets(&context, &["infra/edge".into()]);
+
+        for name in ["set-0", "set-1"] {
+            let set = context.subject("ListenerSet", &ObjectKey::new("infra", name));
+            let found = layer(&context, &set, &resources);
+            assert_eq!(
+                (found.verdict, found.problems.len()),
+                (Verdict::No, MAX_COMMON_PROBLEMS)
+            );
+            assert!(found.problems.iter().all(|problem| problem.object == set));
+            let last = found.problems.last().unwrap();
+            assert!(
+                last.evidence.iter().any(|fact| fact.text.contains("lists all 26")),
+                "{last:?}"
+            );
+        }
+        let class = context.subject("GatewayClass", &ObjectKey::cluster("eg"));
+        assert_eq!(layer(&context, &class, &resources).problems.len(), 26);
     }
 
     #[test]

@@ -4,7 +4,7 @@ mod protocols;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_evidence::live::{InfraFacts, MaybeKnown};
@@ -150,12 +150,20 @@ fn needed_ports(
     };
 
     let index = context.index(ir_key);
-    for socket in listeners.iter().filter_map(|name| index.sockets.get(name)) {
-        let mut of_socket = Vec::new();
+    let by_container_port = context.memo.get(ir_key, || {
+        let mut by_container_port: BTreeMap<i64, Vec<(ListenerPort, bool)>> = BTreeMap::new();
         for listener in &proxy.listeners {
             for port in &listener.ports {
-                of_socket.extend(ports_for(socket, port, listener.http3.is_some()));
+                let ports = by_container_port.entry(port.container_port.into()).or_default();
+                ports.push((port.clone(), listener.http3.is_some()));
             }
+        }
+        by_container_port
+    });
+    for socket in listeners.iter().filter_map(|name| index.sockets.get(name)) {
+        let mut of_socket = Vec::new();
+        for (port, has_http3) in by_container_port.get(&socket.port).into_iter().flatten() {
+            of_socket.extend(ports_for(socket, port, *has_http3));
         }
         // Without a Route, it may be a listener that a patch adds for another purpose.
         if of_socket.is_empty() && subject.kind.ends_with("Route") {
@@ -175,8 +183,8 @@ fn needed_ports(
         && let Some(gateway) = context.gateway(&subject.object_key())
     {
         needed.retain(|needed| {
-            let mut own = gateway.listeners.iter();
-            own.any(|own| needed.port == Some(own.listener.port.into()))
+            let port = needed.port.and_then(|port| i32::try_from(port).ok());
+            port.is_some_and(|port| context.listeners_on_port(gateway, port).next().is_some())
         });
     }
     needed
