@@ -10,16 +10,20 @@ mod metadata_readers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use credentials::{RecipientIndex, RouteInputs};
 use gateway_api::config::Config;
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::envoy_gateway::RuntimeFlags;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::extension_server::{HookRequest, HookRequests, HookResponses};
+use gateway_api::gateway_api::reference_grant::ReferenceGrant;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_ir as ir;
 use gateway_ir::build_report::{RefusedRule, XdsBuildReport};
+use gateway_resources::envoy_versions::OlderProxies;
 use gateway_resources::{LookupKey, Resources};
 use gateway_translate::engine::policy_index::Decider;
+use gateway_translate::fleets::fleet::Fleet;
 use gateway_translate::translate::{self, Translation};
 use gateway_xds as xds;
 use gateway_xds::filter_slots::{NoSlots, SlotInputs, Tenants};
@@ -84,10 +88,9 @@ impl PipelineOutput {
     }
 
     fn name_inputs(&self) -> NameInputs {
-        NameInputs {
-            service_backends: self.service_backends(),
-            credential_recipients: credentials::recipients(&self.resources, &self.translation),
-        }
+        let mut inputs = NameInputs::default();
+        inputs.update(self);
+        inputs
     }
 
     /// What the proxies of the fleet `ir_key` get.
@@ -96,8 +99,7 @@ impl PipelineOutput {
         let infra = self.translation.fleets.get(ir_key).map(|fleet| &*fleet.infra);
         let mut readers = configured_readers(&self.config, infra, &snapshot.patched);
         cache.set_service_backends(&inputs.service_backends);
-        let recipients = inputs.credential_recipients.get(ir_key).cloned().unwrap_or_default();
-        cache.set_credential_recipients(&Arc::new(recipients));
+        cache.set_credential_recipients(&inputs.recipients.of_fleet(ir_key).cloned().unwrap_or_default());
         if !self.has_hashed_names() {
             // Tools that read Envoy's admin interface expect the metadata too.
             if !readers.contains(&xds::MetadataReader::RuntimeFlag) {
@@ -150,10 +152,33 @@ impl PipelineOutput {
 }
 
 /// What the names on the wire depend on, besides a fleet's table.
+#[derive(Clone, Debug, Default)]
 struct NameInputs {
+    /// What they were made from.
+    source: RouteInputs,
     service_backends: BTreeSet<ObjectKey>,
-    /// By IR key.
-    credential_recipients: BTreeMap<Arc<str>, credentials::Recipients>,
+    recipients: RecipientIndex,
+}
+
+impl NameInputs {
+    /// Changes to those of `output`, in time proportional to the difference. Returns whether they may differ.
+    fn update(&mut self, output: &PipelineOutput) -> bool {
+        let source = RouteInputs {
+            resources: output.resources.clone(),
+            routes: output.translation.routes.clone(),
+        };
+        let previous = std::mem::replace(&mut self.source, source);
+
+        let mut has_changed = self.recipients.update(&previous, &self.source);
+        for change in previous.resources.backends().changes(output.resources.backends()) {
+            if change.new.is_some_and(|backend| backend.spec.kubernetes_service.is_some()) {
+                has_changed |= self.service_backends.insert(change.key.clone());
+            } else {
+                has_changed |= self.service_backends.remove(change.key);
+            }
+        }
+        has_changed
+    }
 }
 
 fn envoy_version(resources: &Resources, config: &Config, translation: &Translation, ir_key: &str) -> EnvoyVersion {
@@ -224,6 +249,8 @@ pub struct HeldBack {
 pub struct Cache {
     translation: translate::TranslationCache,
     fleets: BTreeMap<Arc<str>, FleetCache>,
+    older_proxies: OlderProxies,
+    name_inputs: NameInputs,
 }
 
 impl Cache {
@@ -231,14 +258,24 @@ impl Cache {
     pub fn readers_of(&self, lookup: LookupKey) -> Vec<Decider> {
         self.translation.readers_of(lookup)
     }
+
+    /// The fleets and routes with a reference that `grant` may permit.
+    #[doc(hidden)]
+    pub fn readers_of_grant(&self, grant: &ReferenceGrant) -> Vec<Decider> {
+        self.translation.readers_of_grant(grant)
+    }
 }
 
 /// The cached state of one fleet.
 #[derive(Clone, Debug)]
 struct FleetCache {
+    /// What the snapshot was made from.
+    fleet: Option<Arc<Fleet>>,
     ir: Arc<ir::xds::Xds>,
     xds: xds::XdsBuildCache,
     wire: xds::WireCache,
+    /// What proxies get of the snapshot, unless that has to be found again.
+    sent: Option<xds::WireXds>,
     snapshot: Snapshot,
     extensions: ExtensionHookState,
     is_envoy_outdated: bool,
@@ -267,12 +304,21 @@ pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> Pipelin
     let translation = translate::translate(resources, config, &mut cache.translation);
     cache.fleets.retain(|key, _| translation.xds.contains_key(key));
 
+    let previous_proxies = std::mem::replace(&mut cache.older_proxies, resources.older_proxies().clone());
+    let may_all_change = previous_proxies != cache.older_proxies || !config.extension_servers.is_empty();
+
     let mut options = xds::XdsBuildOptions::from(config);
     for (key, ir) in &translation.xds {
-        options.is_envoy_outdated = envoy_version(resources, config, &translation, key) < EnvoyVersion::OLDEST;
-
+        let fleet = translation.fleets.get(key);
         let cached = cache.fleets.entry(Arc::clone(key)).or_insert_with(FleetCache::new);
-        options.log_cluster = match translation.fleets.get(key) {
+        if !may_all_change && cached.is_made_from(fleet, ir) {
+            continue;
+        }
+        cached.fleet = fleet.cloned();
+        cached.sent = None;
+
+        options.is_envoy_outdated = envoy_version(resources, config, &translation, key) < EnvoyVersion::OLDEST;
+        options.log_cluster = match fleet {
             Some(fleet) if config.request_log => cached.update_log_cluster(&fleet.infra, config),
             _ => None,
         };
@@ -297,9 +343,12 @@ pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> Pipelin
 /// which only a caller that serves proxies needs to spend.
 pub fn run_for_proxies(resources: &Resources, config: &Config, cache: &mut Cache) -> PipelineOutput {
     let mut output = run(resources, config, cache);
-    let inputs = output.name_inputs();
+    let has_new_names = cache.name_inputs.update(&output);
     for (key, cached) in &mut cache.fleets {
-        if let Some(xds::WireXds { resources, readers }) = output.wire(key, &inputs, &mut cached.wire)
+        if has_new_names || cached.sent.is_none() {
+            cached.sent = output.wire(key, &cache.name_inputs, &mut cached.wire);
+        }
+        if let Some(xds::WireXds { resources, readers }) = cached.sent.clone()
             && let Some(snapshot) = output.snapshots.get_mut(key)
         {
             snapshot.wire = resources;
@@ -360,15 +409,21 @@ impl FleetCache {
             open: Arc::from([]),
         };
         Self {
+            fleet: None,
             ir: Arc::default(),
             xds: xds::XdsBuildCache::default(),
             wire: xds::WireCache::default(),
+            sent: None,
             snapshot,
             extensions: ExtensionHookState::default(),
             is_envoy_outdated: false,
             log_cluster: None,
             infra: None,
         }
+    }
+
+    fn is_made_from(&self, fleet: Option<&Arc<Fleet>>, ir: &Arc<ir::xds::Xds>) -> bool {
+        self.fleet.as_ref().map(Arc::as_ptr) == fleet.map(Arc::as_ptr) && Arc::ptr_eq(&self.ir, ir)
     }
 
     /// Updates the request log's cluster and returns it. If it differs, the IR counts as changed.

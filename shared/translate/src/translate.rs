@@ -7,6 +7,7 @@ use gateway_api::config::Config;
 use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::gateway_api::gateway_class::GatewayClass;
+use gateway_api::gateway_api::reference_grant::ReferenceGrant;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_ir as ir;
 use gateway_ir::destination::{BackendCluster, RouteDestination};
@@ -24,6 +25,7 @@ use super::budget::limits::Limits;
 use super::decision::{ParentOutcome, RouteFragment, RouteKind};
 use super::engine::assembly::{Assembly, ListenerSummary, RouteId};
 use super::engine::changes::Changes;
+use super::engine::dependency::{self, Fingerprint};
 use super::engine::memo::Memo;
 use super::engine::parent_index::{self, ParentIndex};
 use super::engine::policy_index::{Decider, PolicyIndex};
@@ -165,10 +167,20 @@ pub struct TranslationCache {
 impl TranslationCache {
     /// The fleets and routes whose last translation made `lookup`.
     pub fn readers_of(&self, lookup: LookupKey) -> Vec<Decider> {
-        let lookups = FxHashSet::from_iter([lookup]);
-        let fleets = self.fleets.readers_of(&lookups).into_iter().map(Decider::Fleet);
-        let routes = self.routes.readers_of(&lookups).into_iter().map(Decider::Route);
-        fleets.chain(routes).collect()
+        self.readers_of_fingerprints(&[Fingerprint::new(&lookup)])
+    }
+
+    /// The fleets and routes with a reference between the namespaces, and to the names, that `grant` lists.
+    #[doc(hidden)]
+    pub fn readers_of_grant(&self, grant: &ReferenceGrant) -> Vec<Decider> {
+        self.readers_of_fingerprints(&dependency::of_grant(grant))
+    }
+
+    fn readers_of_fingerprints(&self, fingerprints: &[Fingerprint]) -> Vec<Decider> {
+        let fleets = self.fleets.readers_of_fingerprints(fingerprints.iter().copied());
+        let routes = self.routes.readers_of_fingerprints(fingerprints.iter().copied());
+        let fleets = fleets.into_iter().map(Decider::Fleet);
+        fleets.chain(routes.into_iter().map(Decider::Route)).collect()
     }
 
     /// A fresh view for the translation of a route.
@@ -271,10 +283,18 @@ impl TranslationCache {
 pub fn translate(resources: &Resources, config: &Config, cache: &mut TranslationCache) -> Translation {
     let mut changes = Changes::between(&cache.resources, resources);
     let mut touched = FxHashSet::default();
-    let classes = classes::decide(resources, config);
+    let classes = if changes.has_object_of(&classes::INPUTS) {
+        classes::decide(resources, config)
+    } else {
+        cache.last.classes.clone()
+    };
     update_fleets(resources, config, &classes, &mut changes, cache);
     update_routes(resources, config, &changes, &mut touched, cache);
-    let unclassed = fleets::orphaned_ir_keys(resources, config, &classes);
+    let unclassed = if changes.has_object_of(&[Gateway::ROW, GatewayClass::ROW]) {
+        fleets::orphaned_ir_keys(resources, config, &classes)
+    } else {
+        cache.last.unclassed.clone()
+    };
     let translation = assemble(classes, unclassed, &touched, cache);
     cache.resources = resources.clone();
     cache.last = translation.clone();
@@ -290,11 +310,7 @@ fn update_fleets(
     cache: &mut TranslationCache,
 ) {
     let mut plans = std::mem::take(&mut cache.plans);
-    let has_changed_gateways = changes
-        .lookups
-        .iter()
-        .any(|lookup| lookup.kind == LookupKind::GatewaysOfClass);
-    if has_changed_gateways || *classes != cache.last.classes {
+    if changes.has_object_of(&[Gateway::ROW]) || *classes != cache.last.classes {
         plans = fleets::plan(resources, classes);
         forget_gone_fleets(&plans, cache);
         forget_gone_gateways(&plans, changes, cache);

@@ -61,23 +61,13 @@ impl Transition<'_> {
         before.chain(after).cloned().collect()
     }
 
-    /// What refers to the namespace of a ReferenceGrant. One that is only for Routes concerns only Routes of its sources.
+    /// What has a reference that a ReferenceGrant may permit, before or after.
     fn users_of_grant(self, key: &ObjectKey) -> Vec<Decider> {
-        let mut users = self
-            .cache
-            .readers_of(LookupKey::named(LookupKind::Grants, &key.namespace));
-
-        let mut sources = Vec::new();
+        let mut users = Vec::new();
         for outcome in [self.before, self.after] {
             if let Some(grant) = outcome.resources.reference_grants().get(key) {
-                sources.extend(&grant.spec.from);
+                users.extend(self.cache.readers_of_grant(grant));
             }
-        }
-        if sources.iter().all(|source| source.kind.ends_with("Route")) {
-            users.retain(|user| match user {
-                Decider::Route(route) => sources.iter().any(|source| *source.namespace == *route.key.namespace),
-                Decider::Fleet(_) => false,
-            });
         }
         users
     }

@@ -76,7 +76,10 @@ impl ManifestFinding {
             return Vec::new();
         };
         let (namespace, name) = written_key.split_once('/').unwrap_or(("default", written_key));
-        let mut objects = vec![(kind, ObjectKey::new(namespace, name)), (kind, ObjectKey::cluster(name))];
+        let mut objects = vec![
+            (kind, ObjectKey::new(namespace, name)),
+            (kind, ObjectKey::cluster(name)),
+        ];
         objects.dedup();
         objects
     }

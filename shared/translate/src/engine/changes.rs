@@ -1,12 +1,13 @@
 //! Finds the look-ups whose results differ between two versions of the objects.
 
+use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::names::OWNING_GATEWAY_NAMESPACE;
 use gateway_api::raw_object::{PolicyTarget, RawKind, RawObject};
 use gateway_resources::{LookupKey, LookupKind, OWNER_LABELS, Resources};
 use rustc_hash::FxHashSet;
 
-use super::dependency::{Dependency, Fingerprint};
+use super::dependency::{self, Dependency, Fingerprint};
 use super::view::all_extension_policies;
 
 /// What changed since the last translation.
@@ -45,6 +46,12 @@ impl Changes {
         self.lookups.insert(LookupKey::new(LookupKind::Attachment, key));
     }
 
+    /// Whether an object of one of these `kinds` changed.
+    pub(crate) fn has_object_of(&self, kinds: &[ObjectKind]) -> bool {
+        let mut lookups = self.lookups.iter();
+        lookups.any(|lookup| matches!(&lookup.kind, LookupKind::Object(kind) if kinds.contains(kind)))
+    }
+
     pub(crate) fn fingerprints(&self) -> impl Iterator<Item = Fingerprint> {
         let of_lookups = self.lookups.iter().map(Fingerprint::new);
         of_lookups.chain(self.dependencies.iter().copied())
@@ -78,15 +85,7 @@ impl Changes {
     fn add_grants(&mut self, old: &Resources, new: &Resources) {
         for change in old.reference_grants().changes(new.reference_grants()) {
             for grant in change.old.into_iter().chain(change.new) {
-                for from in &grant.spec.from {
-                    for to in &grant.spec.to {
-                        self.add(Dependency::Grants {
-                            from_namespace: &from.namespace,
-                            to_namespace: &change.key.namespace,
-                            to_name: to.name.as_deref().unwrap_or_default(),
-                        });
-                    }
-                }
+                self.dependencies.extend(dependency::of_grant(grant));
             }
         }
     }

@@ -2,7 +2,8 @@
 
 use std::hash::{BuildHasher as _, Hash};
 
-use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::gateway_api::reference_grant::ReferenceGrant;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use rustc_hash::FxBuildHasher;
 
 use crate::parent::Parent;
@@ -43,4 +44,21 @@ impl Dependency<'_> {
     pub(crate) fn fingerprint(self) -> Fingerprint {
         Fingerprint::new(&self)
     }
+}
+
+/// The dependencies of the references that `grant` may permit.
+pub(crate) fn of_grant(grant: &ReferenceGrant) -> Vec<Fingerprint> {
+    let key = grant.key();
+    let mut fingerprints = Vec::new();
+    for from in &grant.spec.from {
+        for to in &grant.spec.to {
+            let dependency = Dependency::Grants {
+                from_namespace: &from.namespace,
+                to_namespace: &key.namespace,
+                to_name: to.name.as_deref().unwrap_or_default(),
+            };
+            fingerprints.push(dependency.fingerprint());
+        }
+    }
+    fingerprints
 }

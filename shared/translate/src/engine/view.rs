@@ -447,7 +447,7 @@ impl<'a> TrackedResources<'a> {
     }
 
     /// The policies that select objects of a kind in `namespace` by labels: first the policies in that namespace, then
-    /// the cross-namespace ones.
+    /// the cross-namespace ones. A `TranslationCache` doesn't track this look-up, only the one by labels.
     pub fn policies_selecting(
         &self,
         target: TargetKind,
@@ -521,7 +521,8 @@ impl<'a> TrackedResources<'a> {
         self.resources.grants_for(from_namespace, to)
     }
 
-    /// The ReferenceGrants of `namespace`, by name.
+    /// The ReferenceGrants of `namespace`, by name. A `TranslationCache` doesn't track this look-up, only the one for a
+    /// single reference.
     pub fn grants_in<'n>(&self, namespace: &'n str) -> impl Iterator<Item = &'a Arc<ReferenceGrant>> + use<'a, 'n> {
         self.reads
             .borrow_mut()

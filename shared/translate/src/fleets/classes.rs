@@ -7,6 +7,7 @@ use gateway_api::config::Config;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::gateway_api::gateway_class::{GatewayClass, ParametersReference};
+use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_resources::Resources;
 
@@ -16,6 +17,9 @@ use crate::budget::limits;
 
 /// The finalizer that blocks deletion of a class while Gateways use it.
 pub const FINALIZER: &str = "gateway-exists-finalizer.gateway.networking.k8s.io";
+
+/// The kinds that [`decide`] reads.
+pub(crate) const INPUTS: [ObjectKind; 3] = [ObjectKind::GatewayClass, ObjectKind::EnvoyProxy, ObjectKind::Secret];
 
 /// What was decided about one GatewayClass that names our controller.
 #[derive(Clone, Debug, PartialEq)]
@@ -53,6 +57,13 @@ impl ClassDecision {
         Some(invalid(format!(
             "EnvoyProxy {proxy}: {fault}; until it is fixed, Gateways are served without this setting"
         )))
+    }
+
+    /// Its EnvoyProxy, if that has this key.
+    pub(crate) fn envoy_proxy_named(&self, key: &ObjectKey) -> Option<&Arc<EnvoyProxy>> {
+        // Comparing the name first saves an allocation for each other class.
+        let proxy = self.envoy_proxy.as_ref();
+        proxy.filter(|proxy| proxy.metadata.name == *key.name && proxy.key() == *key)
     }
 
     /// The key of the EnvoyProxy its `parametersRef` names, if it names one at all.

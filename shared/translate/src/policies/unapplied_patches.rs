@@ -50,21 +50,27 @@ pub fn patch_fault<'d>(decision: &'d PolicyDecision, results: &'d [PatchResult])
     result.fault.as_ref()
 }
 
+/// The first of the `results` for each policy, by its namespace and name.
+pub(crate) fn results_by_policy(results: &[PatchResult]) -> BTreeMap<(&str, &str), &PatchResult> {
+    let mut by_policy = BTreeMap::new();
+    for result in results {
+        let key = (result.namespace.as_str(), result.name.as_str());
+        by_policy.entry(key).or_insert(result);
+    }
+    by_policy
+}
+
 /// The scope of each policy of `fleet` that isn't applied.
 pub(crate) fn unapplied_patches(resources: &Resources, fleet: &Fleet, results: &[PatchResult]) -> Vec<PatchScope> {
     let mut scopes = Vec::new();
     if patch_decisions(fleet).next().is_none() {
         return scopes;
     }
-    let mut has_failed: BTreeMap<(&str, &str), bool> = BTreeMap::new();
-    for result in results {
-        let key = (result.namespace.as_str(), result.name.as_str());
-        has_failed.entry(key).or_insert(result.fault.is_some());
-    }
-
+    let results = results_by_policy(results);
     for decision in patch_decisions(fleet) {
         let key = &decision.policy.key;
-        let is_unapplied = !decision.faults.is_empty() || has_failed.get(&(&*key.namespace, &*key.name)) == Some(&true);
+        let result = results.get(&(&*key.namespace, &*key.name));
+        let is_unapplied = !decision.faults.is_empty() || result.is_some_and(|result| result.fault.is_some());
         if is_unapplied && let Some(policy) = resources.raw_objects().with_id(&decision.policy) {
             scopes.push(PatchScope::of(policy, fleet));
         }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::raw_object::{PolicyTarget, RawId, RawKind, RawObject, TargetKind};
+use gateway_ir::patch::PatchResult;
 use imbl::ordmap::DiffItem;
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -17,8 +18,8 @@ use crate::engine::assembly::{ListenerSummary, RouteId};
 use crate::fleets::fleet::{Fleet, GatewayContext, ListenerContext};
 use crate::parent::{Parent, ParentKind};
 use crate::policies::attachment::applied::KINDS;
-use crate::policies::attachment::decision::{PolicyDecision, decisions_for};
-use crate::policies::unapplied_patches::PatchScope;
+use crate::policies::attachment::decision::{AncestorKey, PolicyDecision, decisions_for};
+use crate::policies::unapplied_patches::{PatchScope, results_by_policy};
 use crate::translate::Translation;
 
 impl Statuses<'_> {
@@ -173,16 +174,16 @@ impl Statuses<'_> {
         }
     }
 
-    /// Adds the GatewayClasses that changed. They are few, so all are compared.
+    /// Adds the GatewayClasses that changed, or that began or ceased to be used.
     fn add_changed_classes(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
         let old = &before.translation.classes;
         let new = &self.translation.classes;
         // A status lists the supported features only if there is live state.
         let features_differ = before.live.is_some() != self.live.is_some();
+        let were_used = used_classes(before.translation);
+        let are_used = used_classes(self.translation);
         for name in old.keys().chain(new.keys()) {
-            if features_differ
-                || old.get(name) != new.get(name)
-                || before.class_is_used(name) != self.class_is_used(name)
+            if features_differ || old.get(name) != new.get(name) || were_used.contains(name) != are_used.contains(name)
             {
                 changed.insert(StatusSubject::new(
                     StatusSubjectKind::GatewayClass,
@@ -192,17 +193,16 @@ impl Statuses<'_> {
         }
     }
 
-    /// If any class or fleet changed, adds the EnvoyProxies of all classes and of the retranslated fleets.
+    /// Adds the EnvoyProxies of the changed classes, of the retranslated fleets, and of the classes of those.
     fn add_changed_envoy_proxies(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
         let old = before.translation;
         let new = self.translation;
-        if same_fleets(old, new) && old.classes == new.classes {
-            return;
-        }
-
-        let classes = old.classes.values().chain(new.classes.values());
-        let fleets = retranslated_fleets(old, new).chain(retranslated_fleets(new, old));
-        for key in named_envoy_proxies(classes, fleets.flat_map(|fleet| &fleet.gateways)) {
+        let fleets = || retranslated_fleets(old, new).chain(retranslated_fleets(new, old));
+        let of_fleets: FxHashSet<&Arc<str>> = fleets().map(|fleet| &fleet.class).collect();
+        let classes = old.classes.values().chain(new.classes.values()).filter(|class| {
+            of_fleets.contains(&class.name) || old.classes.get(&class.name) != new.classes.get(&class.name)
+        });
+        for key in named_envoy_proxies(classes, fleets().flat_map(|fleet| &fleet.gateways)) {
             changed.insert(StatusSubject::new(StatusSubjectKind::EnvoyProxy, key));
         }
     }
@@ -237,13 +237,9 @@ impl Statuses<'_> {
         }
         changed.extend(old_objects.changed(new_objects).map(policy_subject));
 
-        // EnvoyPatchPolicies are few, so a different result for one marks all of them.
         if before.served.patched != self.served.patched {
-            for object in new_objects.iter() {
-                if object.id.kind == RawKind::EnvoyPatchPolicy {
-                    changed.insert(policy_subject(&object.id));
-                }
-            }
+            add_patches_with_other_result(&before.served.patched, &self.served.patched, changed);
+            add_patches_with_other_result(&self.served.patched, &before.served.patched, changed);
         }
 
         let old = before.translation;
@@ -386,8 +382,8 @@ fn add_policies_of_route(
     }
 }
 
-/// Adds the policies about which a fleet of `translation` decided differently than in `other`, and adds their
-/// ancestors to `parents`.
+/// Adds the policies about which a fleet of `translation` decided differently than in `other`, and adds the ancestors
+/// where it did to `parents`.
 fn add_policies_of_changed_fleets(
     translation: &Translation,
     other: &Translation,
@@ -398,16 +394,31 @@ fn add_policies_of_changed_fleets(
         let other_fleet = other.fleets.get(&fleet.ir_key);
         let other_decisions = other_fleet.map(|fleet| fleet.policies.as_slice()).unwrap_or_default();
         for decisions in fleet.policies.chunk_by(|decision, next| decision.policy == next.policy) {
-            if let Some(PolicyDecision { policy, .. }) = decisions.first()
-                && decisions != decisions_for(other_decisions, policy)
-            {
+            let Some(PolicyDecision { policy, .. }) = decisions.first() else {
+                continue;
+            };
+            let others = decisions_for(other_decisions, policy);
+            if decisions != others {
                 changed.insert(policy_subject(policy));
-                parents.extend(
-                    decisions
-                        .iter()
-                        .filter_map(|decision| Parent::from_reference(&decision.ancestor, "")),
-                );
+                add_ancestors_with_other_decision(decisions, others, parents);
             }
+        }
+    }
+}
+
+/// Adds the ancestors of those `decisions` about one policy that aren't among the `others`.
+fn add_ancestors_with_other_decision(
+    decisions: &[PolicyDecision],
+    others: &[PolicyDecision],
+    parents: &mut FxHashSet<Parent>,
+) {
+    let mut by_ancestor = FxHashMap::default();
+    for other in others {
+        by_ancestor.insert(AncestorKey::new(&other.ancestor), other);
+    }
+    for decision in decisions {
+        if by_ancestor.get(&AncestorKey::new(&decision.ancestor)) != Some(&decision) {
+            parents.extend(Parent::from_reference(&decision.ancestor, ""));
         }
     }
 }
@@ -461,14 +472,25 @@ fn has_listener_among(listeners: &[ListenerContext], ir_names: &FxHashSet<Arc<st
     !ir_names.is_empty() && listeners.iter().any(|listener| ir_names.contains(&listener.ir_name))
 }
 
-/// Whether no fleet was retranslated.
-fn same_fleets(old: &Translation, new: &Translation) -> bool {
-    old.fleets.len() == new.fleets.len()
-        && old
-            .fleets
-            .values()
-            .zip(new.fleets.values())
-            .all(|(old, new)| Arc::ptr_eq(old, new))
+/// The names of the classes that have a Gateway.
+fn used_classes(translation: &Translation) -> FxHashSet<&Arc<str>> {
+    let fleets = translation.fleets.values().filter(|fleet| !fleet.gateways.is_empty());
+    fleets.map(|fleet| &fleet.class).collect()
+}
+
+/// Adds the EnvoyPatchPolicies that have a result in `results`, and none or another in `others`.
+fn add_patches_with_other_result(
+    results: &[PatchResult],
+    others: &[PatchResult],
+    changed: &mut BTreeSet<StatusSubject>,
+) {
+    let others = results_by_policy(others);
+    for ((namespace, name), result) in results_by_policy(results) {
+        if others.get(&(namespace, name)) != Some(&result) {
+            let kind = StatusSubjectKind::Raw(RawKind::EnvoyPatchPolicy);
+            changed.insert(StatusSubject::new(kind, ObjectKey::new(namespace, name)));
+        }
+    }
 }
 
 /// The fleets of `translation` that are missing from `other` or were retranslated.

@@ -150,9 +150,7 @@ pub fn envoy_proxy_status<'c>(
     let gateways: Vec<&Arc<GatewayContext>> = gateways.collect();
 
     for class in classes {
-        if let Some(proxy) = &class.envoy_proxy
-            && proxy.key() == *key
-        {
+        if let Some(proxy) = class.envoy_proxy_named(key) {
             ancestors.push(for_class(proxy, class, &gateways));
         }
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use gateway_api::gateway_api::gateway::listener_set::{ListenerSet, ListenerSetStatus};
 use gateway_api::kubernetes::condition::Condition;
-use gateway_api::kubernetes::metadata::Object;
+use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::status::{false_condition, is_true, true_condition};
 use gateway_resources::Resources;
 
@@ -27,20 +27,9 @@ pub fn listener_set_status(
     context: &GatewayContext,
     found: &BTreeMap<Arc<str>, ListenerSummary>,
 ) -> ListenerSetStatus {
-    let generation = set.metadata.generation;
     let parent = Parent::listener_set(set.key());
-    let gateway = context.parent();
-    if context.failed.is_some() {
-        let message = format!("{gateway} is not accepted; see its status");
-        return rejected_status("ParentNotAccepted", &message, generation);
-    }
-    if !context.has(&parent) {
-        let message =
-            format!("{gateway} does not allow ListenerSets from this namespace; see its spec.allowedListeners");
-        return rejected_status("NotAllowed", &message, generation);
-    }
-
-    attached_status(context.listeners_of(&parent), found, generation)
+    let listeners = context.has(&parent).then(|| context.listeners_of(&parent));
+    status_with_listeners(set, context, listeners, found)
 }
 
 /// Like [`listener_set_status`], but it finds the listeners by their ListenerSet's age, without a scan.
@@ -51,27 +40,44 @@ pub(super) fn listener_set_status_in(
     found: &BTreeMap<Arc<str>, ListenerSummary>,
 ) -> ListenerSetStatus {
     let parent = Parent::listener_set(set.key());
-    let start = context.listeners.partition_point(|listener| {
-        let other = &listener.parent;
-        let other_set = resources.listener_sets().get(&other.key);
+    let is_older = |other: &ObjectKey| {
+        let other_set = resources.listener_sets().get(other);
         let created = other_set.and_then(|other_set| other_set.metadata.creation_timestamp);
-        other.kind == ParentKind::Gateway || (created, &other.key) < (set.metadata.creation_timestamp, &parent.key)
-    });
+        (created, other) < (set.metadata.creation_timestamp, &parent.key)
+    };
+    let position = context.listener_sets.partition_point(is_older);
+    if context.listener_sets.get(position) != Some(&parent.key) {
+        return status_with_listeners(set, context, None, found);
+    }
+
+    let start = context
+        .listeners
+        .partition_point(|listener| listener.parent.kind == ParentKind::Gateway || is_older(&listener.parent.key));
     let (_, rest) = context.listeners.split_at(start);
     let count = rest.iter().take_while(|listener| listener.parent == parent).count();
-    if count == 0 {
-        return listener_set_status(set, context, found);
-    }
     let (listeners, _) = rest.split_at(count);
-    attached_status(listeners, found, set.metadata.generation)
+    status_with_listeners(set, context, Some(listeners), found)
 }
 
-/// The status of a ListenerSet that is attached to its Gateway, and has these `listeners` there.
-fn attached_status(
-    listeners: &[ListenerContext],
+/// `listeners` are those of `set` in `context`; `None` if it isn't attached.
+fn status_with_listeners(
+    set: &ListenerSet,
+    context: &GatewayContext,
+    listeners: Option<&[ListenerContext]>,
     found: &BTreeMap<Arc<str>, ListenerSummary>,
-    generation: i64,
 ) -> ListenerSetStatus {
+    let generation = set.metadata.generation;
+    let gateway = context.parent();
+    if context.failed.is_some() {
+        let message = format!("{gateway} is not accepted; see its status");
+        return rejected_status("ParentNotAccepted", &message, generation);
+    }
+    let Some(listeners) = listeners else {
+        let message =
+            format!("{gateway} does not allow ListenerSets from this namespace; see its spec.allowedListeners");
+        return rejected_status("NotAllowed", &message, generation);
+    };
+
     ListenerSetStatus {
         conditions: vec![
             summary_condition(ACCEPTED, listeners, generation),

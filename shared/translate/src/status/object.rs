@@ -266,12 +266,7 @@ impl Statuses<'_> {
     fn envoy_proxy(&self, key: &ObjectKey) -> Option<Value> {
         let classes = self.translation.classes.values();
         let found = self.resources.envoy_proxies().get(key);
-        let mut of_classes = self
-            .translation
-            .classes
-            .values()
-            .filter_map(|class| class.envoy_proxy.as_ref());
-        if of_classes.any(|proxy| proxy.key() == *key) {
+        if classes.clone().any(|class| class.envoy_proxy_named(key).is_some()) {
             let status = envoy_proxy_status(key, found, classes, self.translation.gateway_contexts())?;
             return Some(value(&status));
         }

@@ -1,10 +1,13 @@
 //! The `Merged` and `Overridden` conditions of a policy on a Gateway, ListenerSet or listener. More specific policies of
 //! the same kind cause them.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::condition::Condition;
-use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_api::raw_object::{RawId, RawKind};
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::raw_object::{RawId, RawKind, RawObject, TargetKind};
 use gateway_api::status::true_condition;
 use gateway_resources::{LookupKey, LookupKind, Resources};
 
@@ -154,18 +157,22 @@ pub(super) const fn resolved(decision: &ParentDecision) -> Option<(&Parent, &Obj
     }
 }
 
-/// The decisions of `fleet` that may be about targets below `parent`, in order.
-fn decisions_below<'f>(resources: &Resources, fleet: &'f Fleet, parent: &Parent) -> Vec<&'f PolicyDecision> {
-    if parent.kind == ParentKind::Gateway && !resources.listener_sets_of(&parent.key).is_empty() {
-        return fleet.policies.iter().collect();
+/// The policies that may be on a listener or ListenerSet below `parent`.
+fn policies_below<'r>(resources: &'r Resources, parent: &Parent) -> BTreeSet<&'r RawId> {
+    let policies = resources.raw_objects();
+    let targeting =
+        |kind: TargetKind, key: ObjectKey| policies.looked_up(LookupKey::new(LookupKind::AttachedTo(kind), key));
+
+    // A policy can target a listener only by name.
+    let mut found: Vec<&Arc<RawObject>> = targeting(parent.kind.target(), parent.key.clone()).collect();
+    if parent.kind == ParentKind::Gateway {
+        for set in resources.listener_sets_of(&parent.key) {
+            let key = set.key();
+            found.extend(policies.maybe_selecting(TargetKind::ListenerSet, &key.namespace, &set.metadata.labels));
+            found.extend(targeting(TargetKind::ListenerSet, key));
+        }
     }
-    // Only its listeners are below it, and a policy can target those only by name.
-    let lookup = LookupKey::new(LookupKind::AttachedTo(parent.kind.target()), parent.key.clone());
-    let mut decisions = Vec::new();
-    for policy in resources.raw_objects().looked_up(lookup) {
-        decisions.extend(decisions_for(&fleet.policies, &policy.id));
-    }
-    decisions
+    found.into_iter().map(|policy| &policy.id).collect()
 }
 
 /// The names of the listeners and ListenerSets below `target` that have their own policy of this kind.
@@ -176,8 +183,10 @@ fn more_specific_targets(resources: &Resources, fleet: &Fleet, kind: RawKind, ta
         return names;
     }
 
-    for decision in decisions_below(resources, fleet, &target.parent) {
-        if decision.policy.kind != kind || !holds_its_target(decision) {
+    let mut policies = policies_below(resources, &target.parent);
+    policies.retain(|id| id.kind == kind);
+    for decision in policies.into_iter().flat_map(|id| decisions_for(&fleet.policies, id)) {
+        if !holds_its_target(decision) {
             continue;
         }
         let Some(other) = Target::from_ancestor(resources, &decision.ancestor) else {

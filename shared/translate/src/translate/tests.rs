@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use gateway_api::any_object::AnyObject;
 use gateway_api::kubernetes::secret::Secret;
 use gateway_ir::build_report::XdsBuildReport;
+use gateway_ir::patch::PatchResult;
 use gateway_resources::decode;
 use proptest::prelude::{ProptestConfig, any};
 use proptest::{collection, proptest};
@@ -19,7 +20,6 @@ use crate::status::subjects::{StatusSubject, StatusSubjectKind};
 
 const GATEWAY_API: &str = "gateway.networking.k8s.io/v1";
 const ENVOY_GATEWAY: &str = "gateway.envoyproxy.io/v1alpha1";
-const ALL_NAMESPACES: &str = "allowedRoutes: {namespaces: {from: All}}";
 
 static NONE_HELD: HeldFleets = HeldFleets::new();
 static NOTHING_SERVED: XdsBuildReport = XdsBuildReport {
@@ -310,6 +310,93 @@ fn reference_grant_translates_only_the_routes_that_it_covers() {
 }
 
 #[test]
+fn readers_of_a_reference_grant_are_the_routes_of_its_source() {
+    let cluster = cluster_with_tenants();
+    let grants = cluster.cache.resources.reference_grants();
+    let grant = grants.get(&ObjectKey::new("infra", "t2")).unwrap();
+    let routes = ["api", "www"].map(|name| {
+        Decider::Route(RouteId {
+            kind: RouteKind::Http,
+            key: ObjectKey::new("t2", name),
+        })
+    });
+    assert_eq!(cluster.cache.readers_of_grant(grant), routes);
+}
+
+#[test]
+fn new_tenant_below_a_policy_for_all_tenants_leaves_the_statuses_of_the_others() {
+    let mut cluster = cluster_with_tenants();
+    let permission = |name: &str| {
+        let spec = "from: [{group: gateway.envoyproxy.io, kind: SecurityPolicy, namespace: infra}], \
+                    to: [{group: gateway.networking.k8s.io, kind: ListenerSet}]";
+        object(
+            GATEWAY_API,
+            "ReferenceGrant",
+            &format!("name: policies, namespace: {name}"),
+            spec,
+        )
+    };
+    let spec = "targetSelectors: [{kind: ListenerSet, matchLabels: {}, namespaces: {from: All}}]";
+    let policy = object(ENVOY_GATEWAY, "SecurityPolicy", "name: all, namespace: infra", spec);
+    cluster.change(&[policy, permission("t1"), permission("t2")], &[]);
+
+    let mut new = tenant("new");
+    new.push(permission("new"));
+    let mut of_others = cluster.change(&new, &[]).statuses;
+    of_others.retain(|subject| !subject.contains(" new/"));
+    let expected = [
+        "EnvoyProxy infra/settings",
+        "Gateway infra/edge",
+        "SecurityPolicy infra/all",
+    ];
+    assert_eq!(of_others, expected);
+}
+
+#[test]
+fn new_gateway_of_another_class_leaves_the_envoy_proxy_of_the_first() {
+    let mut cluster = cluster_with_tenants();
+    let controller = "controllerName: gateway.envoyproxy.io/gatewayclass-controller";
+    cluster.change(&[object(GATEWAY_API, "GatewayClass", "name: second", controller)], &[]);
+    let spec = "gatewayClassName: second, listeners: [{name: http, protocol: HTTP, port: 80}]";
+    let work = cluster.change(
+        &[object(GATEWAY_API, "Gateway", "name: other, namespace: infra", spec)],
+        &[],
+    );
+    assert_eq!(work.statuses, ["GatewayClass second", "Gateway infra/other"]);
+}
+
+#[test]
+fn changed_result_of_one_patch_leaves_the_statuses_of_the_others() {
+    let mut cluster = cluster_with_tenants();
+    let spec = "targetRef: {group: gateway.networking.k8s.io, kind: Gateway, name: edge}, type: JSONPatch";
+    let patch = |name: &str| {
+        object(
+            ENVOY_GATEWAY,
+            "EnvoyPatchPolicy",
+            &format!("name: {name}, namespace: infra"),
+            spec,
+        )
+    };
+    cluster.change(&[patch("a"), patch("b"), patch("c")], &[]);
+
+    let report = |names: [&str; 2]| XdsBuildReport {
+        patched: Vec::from(names.map(|name| PatchResult {
+            name: name.to_owned(),
+            namespace: "infra".to_owned(),
+            fault: None,
+        })),
+        refused: Vec::new(),
+    };
+    let reports = [report(["a", "b"]), report(["b", "c"])];
+    let [before, after] = reports.each_ref().map(|served| Statuses {
+        served,
+        ..cluster.statuses()
+    });
+    let changed: Vec<String> = after.changed_since(&before).iter().map(ToString::to_string).collect();
+    assert_eq!(changed, ["EnvoyPatchPolicy infra/a", "EnvoyPatchPolicy infra/c"]);
+}
+
+#[test]
 fn new_merged_gateway_translates_only_its_own_routes_and_status() {
     let objects = |name: &str| {
         let listener = format!("{{name: http, protocol: HTTP, port: 80, hostname: '*.{name}.example.com'}}");
@@ -335,7 +422,7 @@ fn new_merged_gateway_translates_only_its_own_routes_and_status() {
 }
 
 /// How many objects [`variant`] has.
-const OBJECTS: usize = 23;
+const OBJECTS: usize = 28;
 
 static CERTIFICATES: LazyLock<[Secret; 2]> =
     LazyLock::new(|| ["*.example.com", "a.b.example.com"].map(|name| secret("tls", &[name])));
@@ -366,6 +453,14 @@ impl Choices {
         format!("name: {name}, creationTimestamp: '2026-01-0{day}T00:00:00Z', labels: {{app: web, team: {team}}}")
     }
 
+    fn namespaces(&mut self) -> &'static str {
+        self.pick(&[
+            "namespaces: {from: All}",
+            "namespaces: {from: All}",
+            "namespaces: {from: Selector, selector: {matchLabels: {tier: gold}}}",
+        ])
+    }
+
     fn listeners(&mut self) -> String {
         let mut listeners = Vec::new();
         for name in ["first", "second"] {
@@ -378,7 +473,8 @@ impl Choices {
                 "any" => String::new(),
                 _ => format!("hostname: {},", self.hostname()),
             };
-            listeners.push(format!("{{name: {name}, {protocol}, {hostname} {ALL_NAMESPACES}}}"));
+            let allowed = format!("allowedRoutes: {{{}}}", self.namespaces());
+            listeners.push(format!("{{name: {name}, {protocol}, {hostname} {allowed}}}"));
         }
         listeners.join(", ")
     }
@@ -428,15 +524,42 @@ impl Choices {
         let metadata = format!("namespace: {namespace}, {}", self.metadata(&format!("p{number}")));
         object(ENVOY_GATEWAY, kind, &metadata, &format!("{target}, {settings}"))
     }
+
+    fn policy_for_other_namespaces(&mut self, number: usize) -> AnyObject {
+        let metadata = format!("namespace: infra, {}", self.metadata(&format!("p{number}")));
+        let spec = format!(
+            "targetSelectors: [{{kind: {}, matchLabels: {{{}}}, {}}}], {}",
+            self.pick(&["HTTPRoute", "ListenerSet"]),
+            self.pick(&["app: web", "team: blue", "app: web, team: red"]),
+            self.namespaces(),
+            self.pick(&["retry: {numRetries: 3}", "routingType: Service"]),
+        );
+        object(ENVOY_GATEWAY, "BackendTrafficPolicy", &metadata, &spec)
+    }
 }
 
 /// The object `number` of a small universe whose hostnames and labels collide often.
 fn variant(number: usize, choices: u64) -> AnyObject {
     let mut choices = Choices(choices);
     match number {
-        0 => envoy_proxy(choices.pick(&["", "mergeGateways: true", "preserveRouteOrder: true"])),
+        0 => envoy_proxy(choices.pick(&[
+            "",
+            "mergeGateways: true",
+            "mergeGateways: true",
+            "mergeBackends: {}",
+            "preserveRouteOrder: true",
+        ])),
         1 => CERTIFICATES[choices.0 as usize % 2].clone().into(),
-        2 | 3 => gateway(&choices.metadata(&format!("g{number}")), &choices.listeners()),
+        2 | 3 => {
+            let metadata = format!("namespace: infra, {}", choices.metadata(&format!("g{number}")));
+            let spec = format!(
+                "gatewayClassName: {}, allowedListeners: {{{}}}, listeners: [{}]",
+                choices.pick(&["eg", "eg", "eg", "eg", "second"]),
+                choices.namespaces(),
+                choices.listeners(),
+            );
+            object(GATEWAY_API, "Gateway", &metadata, &spec)
+        }
         4..=7 => {
             let metadata = format!("namespace: apps, {}", choices.metadata(&format!("s{number}")));
             let parent = choices.pick(&["g2", "g2", "g3"]);
@@ -463,7 +586,31 @@ fn variant(number: usize, choices: u64) -> AnyObject {
             choices.pick(&["apps", "apps", "apps", "other"]),
             choices.pick(&["", "", ", name: web", ", name: tls"]),
         ),
-        _ => choices.policy(number),
+        16..=22 => choices.policy(number),
+        23 | 24 => choices.policy_for_other_namespaces(number),
+        25 => {
+            let spec = format!(
+                "from: [{{group: gateway.envoyproxy.io, kind: BackendTrafficPolicy, namespace: infra}}], \
+                 to: [{{group: gateway.networking.k8s.io, kind: ListenerSet}}, \
+                 {{group: gateway.networking.k8s.io, kind: HTTPRoute{}}}]",
+                choices.pick(&["", ", name: r8", ", name: r9"])
+            );
+            object(GATEWAY_API, "ReferenceGrant", "name: policies, namespace: apps", &spec)
+        }
+        26 => {
+            let metadata = format!(
+                "name: apps, labels: {{tier: {}}}",
+                choices.pick(&["gold", "gold", "tin"])
+            );
+            object("v1", "Namespace", &metadata, "")
+        }
+        _ => {
+            let spec = choices.pick(&[
+                "controllerName: gateway.envoyproxy.io/gatewayclass-controller",
+                "controllerName: example.com/other",
+            ]);
+            object(GATEWAY_API, "GatewayClass", "name: second", spec)
+        }
     }
 }
 
@@ -473,21 +620,23 @@ proptest! {
     #[test]
     fn incremental_translation_of_tenants_equals_one_from_an_empty_cache(
         initial in collection::vec(any::<u64>(), OBJECTS),
-        changes in collection::vec((0..OBJECTS, any::<u64>(), 0..5_u8), 1..12),
+        steps in collection::vec(collection::vec((0..OBJECTS, any::<u64>(), 0..5_u8), 1..3), 1..12),
     ) {
-        let mut objects = vec![class()];
+        let service = object("v1", "Service", "name: web, namespace: infra", "clusterIP: 10.0.0.1, ports: [{port: 80}]");
+        let mut objects = vec![class(), service];
         for (number, choices) in initial.into_iter().enumerate() {
             objects.push(variant(number, choices));
         }
         let mut cluster = Cluster::default();
         cluster.change(&objects, &[]);
-        for (number, choices, action) in changes {
-            let object = [variant(number, choices)];
-            if action == 0 {
-                cluster.change(&[], &object);
-            } else {
-                cluster.change(&object, &[]);
+        for step in steps {
+            let mut added = Vec::new();
+            let mut removed = Vec::new();
+            for (number, choices, action) in step {
+                let list = if action == 0 { &mut removed } else { &mut added };
+                list.push(variant(number, choices));
             }
+            cluster.change(&added, &removed);
             cluster.assert_indexes_agree_with_scans();
         }
     }
