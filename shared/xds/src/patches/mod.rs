@@ -5,6 +5,7 @@
 
 mod cache;
 mod parts;
+mod selection;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,9 +14,10 @@ use std::sync::Arc;
 pub(super) use cache::PatchCache;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::names::SYSTEM_TRUST_STORE;
-use gateway_ir::merge::patch::{Allowance, apply_at_pointers, apply_one, target_pointers};
+use gateway_ir::merge::patch::{Allowance, apply_at_pointers, apply_one};
 use gateway_ir::patch::{EnvoyPatchPolicy, JsonPatchConfig, JsonPatchOp, JsonPatchOperation, PatchResult};
-use parts::{Part, changed_parts};
+use parts::{Part, changed_parts, long_lists};
+use selection::has_nested_lists;
 use serde_json::{Map, Value};
 
 use super::message::json::{FieldNaming, decode_part, encode_part, from_json, to_named_json};
@@ -90,6 +92,8 @@ struct Document {
     json: Value,
     /// Whether the resource was valid. Otherwise, a patch must make the whole of it valid.
     was_valid: bool,
+    /// Whether it has, or has had, another field with the name of a long list.
+    has_nested_lists: bool,
     is_edited: bool,
 }
 
@@ -131,7 +135,7 @@ impl Patcher {
                     fault: outcome.err(),
                 });
             }
-            self.encode_finished_documents(index);
+            self.encode_finished_documents(json_patches, index);
         }
         results
     }
@@ -201,7 +205,8 @@ impl Patcher {
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) => entry.insert(Document::of(key, &self.table)?),
         };
-        let pointers = target_pointers(&document.json, operation).map_err(in_operation)?;
+        let pointers =
+            selection::pointers(kind, &document.json, document.has_nested_lists, operation).map_err(in_operation)?;
         let parts = match changed_parts(kind, &document.json, &operation.op, &pointers) {
             Some(parts) if document.was_valid => parts,
             _ => {
@@ -222,7 +227,7 @@ impl Patcher {
         document.is_edited = true;
         apply_at_pointers(&mut document.json, operation, &pointers, allowance).map_err(in_operation)?;
         for part in &parts {
-            validate_part(key, part, &mut document.json, &self.table)?;
+            validate_part(key, part, document, &self.table)?;
         }
         Ok(())
     }
@@ -267,18 +272,22 @@ impl Patcher {
         }
     }
 
-    /// Moves the documents into the table that no policy after the one at `index` patches.
-    fn encode_finished_documents(&mut self, index: usize) {
-        let is_finished =
-            |key: &ResourceKey, _: &mut Document| self.shared_targets.get(key).is_none_or(|last| *last <= index);
-        for ((kind, _), mut document) in self.documents.extract_if(.., is_finished) {
-            if !document.is_edited {
+    /// Moves the documents into the table that the policy at `index`, which has these `patches`, is the last to name.
+    fn encode_finished_documents(&mut self, patches: &[JsonPatchConfig], index: usize) {
+        for patch in patches {
+            let Some(kind) = ResourceType::from_type_url(&patch.r#type) else {
                 continue;
-            }
-            limit_wait_for_missing_secrets(&mut document.json, &self.table);
-            match validated_resource(kind, &document.json) {
-                Ok(resource) => self.table.of_mut(kind).insert(Arc::new(resource)),
-                Err(_) => self.has_invalid_resource = true,
+            };
+            let key = (kind, patch.name.clone());
+            if self.shared_targets.get(&key) == Some(&index)
+                && let Some(mut document) = self.documents.remove(&key)
+                && document.is_edited
+            {
+                limit_wait_for_missing_secrets(&mut document.json, &self.table);
+                match validated_resource(kind, &document.json) {
+                    Ok(resource) => self.table.of_mut(kind).insert(Arc::new(resource)),
+                    Err(_) => self.has_invalid_resource = true,
+                }
             }
         }
     }
@@ -289,6 +298,7 @@ impl Document {
         let json = target_json(*kind, name, table)?;
         let resource = table.of(*kind).get(name);
         Ok(Self {
+            has_nested_lists: has_nested_lists(*kind, &json, long_lists(*kind)),
             json,
             was_valid: resource.is_some_and(|resource| rules::violation(kind.message(), &resource.body).is_none()),
             is_edited: false,
@@ -296,14 +306,14 @@ impl Document {
     }
 }
 
-/// Checks one changed `part` of a resource's `json`, and gives it the form that it has in a decoded resource.
+/// Checks one changed `part` of a `document`, and gives it the form that it has in a decoded resource.
 fn validate_part(
     (kind, name): &ResourceKey,
     part: &Part,
-    json: &mut Value,
+    document: &mut Document,
     table: &XdsResources,
 ) -> Result<(), Diagnostic> {
-    let Some(mut content) = part.result(json) else {
+    let Some(mut content) = part.result(&document.json) else {
         return Ok(());
     };
     let message = part.message(*kind);
@@ -314,7 +324,9 @@ fn validate_part(
     if let Some(wrong) = rules::violation(message, &encoded) {
         return Err(not_accepted(*kind, &format!("{}{wrong}", part.path_prefix())));
     }
-    part.set(json, decode_part(message, &encoded).map_err(malformed)?);
+    let decoded = decode_part(message, &encoded).map_err(malformed)?;
+    document.has_nested_lists |= has_nested_lists(*kind, &decoded, part.long_lists(*kind));
+    part.set(&mut document.json, decoded);
     Ok(())
 }
 
@@ -502,6 +514,7 @@ mod tests {
     fn sample_patches() -> Vec<JsonPatchConfig> {
         let add = |path: &str, value: Value| json!({"op": "add", "path": path, "value": value});
         let remove = |path: &str| json!({"op": "remove", "path": path});
+        let nested_routes = json!({"filter_metadata": {"team": {"routes": [{"name": "a1"}]}}});
         let of_routes = [
             add("/virtual_hosts/0/routes/1/route/timeout", json!("1s")),
             add("/virtual_hosts/0/routes/0/route/prefixRewrite", json!("/x")),
@@ -531,6 +544,9 @@ mod tests {
             json!({"op": "add", "jsonPath": "..routes[*]", "path": "stat_prefix", "value": "s"}),
             json!({"op": "remove", "jsonPath": "..routes[*]", "path": "route/timeout"}),
             json!({"op": "remove", "jsonPath": "..routes[?(@.name =~ 'a[01]')]"}),
+            json!({"op": "add", "jsonPath": "..routes[?(@.name == 'a1')]", "path": "stat_prefix", "value": "t"}),
+            add("/virtual_hosts/1/routes/0/metadata", nested_routes.clone()),
+            add("/virtual_hosts/0/metadata", nested_routes),
         ];
         let of_listener = [
             add("/filter_chains/1/transport_socket_connect_timeout", json!("1s")),
@@ -564,6 +580,21 @@ mod tests {
             prop_assert!(!by_parts.has_invalid_resource);
             prop_assert_eq!(by_parts.table, whole.table);
         }
+    }
+
+    #[test]
+    fn descent_finds_a_list_that_an_earlier_patch_has_nested_in_a_route() {
+        let metadata = json!({"filter_metadata": {"team": {"routes": [{"name": "nested"}]}}});
+        let operations = [
+            json!({"op": "add", "path": "/virtual_hosts/1/routes/0/metadata", "value": metadata}),
+            json!({"op": "add", "jsonPath": "..routes[?(@.name == 'nested')]", "path": "owner", "value": "shop"}),
+        ];
+        let patches = operations.map(|operation| patch(ResourceType::Route, "r", &operation));
+        let patched = apply(&[policy_with(patches.to_vec())], &large_resources());
+        assert_eq!(patched.results[0].fault, None);
+        let json = target_json(ResourceType::Route, "r", &patched.table).unwrap();
+        let owner = json.pointer("/virtual_hosts/1/routes/0/metadata/filter_metadata/team/routes/0/owner");
+        assert_eq!(owner, Some(&json!("shop")));
     }
 
     #[test]

@@ -13,15 +13,15 @@ const MAX_POINTERS: usize = 64;
 
 /// A list that can have thousands of messages. Envoy's rules apply to its items, and none to the list as a whole.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct LongList {
-    field: &'static str,
+pub(super) struct LongList {
+    pub(super) field: &'static str,
     /// The other name that a patch may use for the field.
     json_name: &'static str,
     item_message: &'static str,
 }
 
 /// The long lists of a resource. Each is a field of the items of the one before it.
-const fn long_lists(kind: ResourceType) -> &'static [LongList] {
+pub(super) const fn long_lists(kind: ResourceType) -> &'static [LongList] {
     match kind {
         ResourceType::Route => &[
             LongList {
@@ -137,6 +137,11 @@ impl Part {
             Some((list, _)) => list.item_message,
             None => kind.message(),
         }
+    }
+
+    /// The long lists that are in it, in a resource of this `kind`.
+    pub(super) fn long_lists(&self, kind: ResourceType) -> &'static [LongList] {
+        long_lists(kind).get(self.items.len()..).unwrap_or_default()
     }
 
     /// What the paths of its fields begin with, such as `virtual_hosts[3].`.
