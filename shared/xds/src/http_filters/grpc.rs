@@ -21,8 +21,8 @@ pub(super) const WEB: HttpFilterKind = HttpFilterKind {
 };
 pub(super) const STATS: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.grpc_stats", stats);
 
-fn web(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    if !is_enabled(source, |grpc| grpc.enable_grpc_web) {
+fn web(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
+    if !source.is_first(chained) || !is_enabled(source, |grpc| grpc.enable_grpc_web) {
         return Ok(Vec::new());
     }
     Ok(vec![kind::filter(WEB.name, &GrpcWeb {})])
@@ -41,8 +41,8 @@ fn exempt_from_web(route: &mut Route, source: &HttpRoute, listener: &HttpListene
     }
 }
 
-fn stats(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    if !is_enabled(source, |grpc| grpc.enable_grpc_stats) {
+fn stats(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
+    if !source.is_first(chained) || !is_enabled(source, |grpc| grpc.enable_grpc_stats) {
         return Ok(Vec::new());
     }
     let config = FilterConfig {
