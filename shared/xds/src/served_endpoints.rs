@@ -3,7 +3,7 @@
 //! The localities of a backend show how they were built. They are built again in that way, and replaced only if the
 //! backend's earlier endpoints give exactly the localities that are there.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
@@ -59,25 +59,42 @@ struct BackendLocalities<'a> {
     localities: Vec<LocalityLbEndpoints>,
 }
 
+/// Which addresses the backends of a load assignment have in common.
+#[derive(PartialEq, Eq)]
+enum Overlap {
+    None,
+    Partial,
+    /// All have the same endpoints.
+    Equal,
+}
+
 /// The backend of each locality of a table's load assignment.
 pub fn backends(assignment: &Resource) -> impl Iterator<Item = LocalityBackend<'_>> {
     contents(&assignment.body, ENDPOINTS).filter_map(|locality| backend(contents(locality, METADATA).next()?))
 }
 
-/// `assignment` with other endpoints, or `None` if Envoy would reject those. `changes_of` returns a change for each port
-/// that a backend may mean. A backend stays as it is unless it has the earlier endpoints of such a port.
+/// `assignment` with other endpoints, or `None` if Envoy would reject or misplace those. `changes_of` returns a change for
+/// each port that a backend may mean. A backend stays as it is unless it has the earlier endpoints of such a port.
 pub fn with_endpoints(
     assignment: &Assignment,
     changes_of: impl Fn(&LocalityBackend<'_>) -> Vec<EndpointChange>,
 ) -> Option<Assignment> {
     let Assignment { in_table, on_wire } = assignment;
     let mut groups = localities_by_backend(&in_table.body)?;
+    let were_interchangeable = overlap(&groups) == Overlap::Equal;
     for group in &mut groups {
         if let Some(backend) = group.metadata.and_then(backend)
             && let Some(localities) = changed_localities(&group.localities, &changes_of(&backend))
         {
             group.localities = localities;
         }
+    }
+
+    // From EDS, Envoy keeps only the first endpoint with each address. Only a translation knows whether that is harmless.
+    match overlap(&groups) {
+        Overlap::None => {}
+        Overlap::Equal if were_interchangeable => {}
+        Overlap::Equal | Overlap::Partial => return None,
     }
 
     let in_table = with_localities(in_table, &groups);
@@ -113,6 +130,35 @@ fn localities_by_backend(assignment: &[u8]) -> Option<Vec<BackendLocalities<'_>>
         }
     }
     Some(groups)
+}
+
+fn overlap(groups: &[BackendLocalities<'_>]) -> Overlap {
+    if groups.len() < 2 {
+        return Overlap::None;
+    }
+    let of_groups: Vec<BTreeMap<Vec<u8>, i32>> = groups.iter().map(health_by_address).collect();
+    let addresses = of_groups.iter().flat_map(BTreeMap::keys);
+    let distinct: BTreeSet<&Vec<u8>> = addresses.clone().collect();
+    if distinct.len() == addresses.count() {
+        Overlap::None
+    } else if of_groups.iter().all(|endpoints| of_groups.first() == Some(endpoints)) {
+        Overlap::Equal
+    } else {
+        Overlap::Partial
+    }
+}
+
+/// The health status of each endpoint of a backend, by its encoded address.
+fn health_by_address(group: &BackendLocalities<'_>) -> BTreeMap<Vec<u8>, i32> {
+    let mut statuses = BTreeMap::new();
+    for endpoint in group.localities.iter().flat_map(|locality| &locality.lb_endpoints) {
+        if let Some(HostIdentifier::Endpoint(host)) = &endpoint.host_identifier
+            && let Some(address) = &host.address
+        {
+            statuses.insert(encode(address), endpoint.health_status);
+        }
+    }
+    statuses
 }
 
 /// Whether `locality` has one zone of a backend. One that has a whole backend is named after it.

@@ -1,6 +1,6 @@
 //! Decides which changes of EndpointSlices may go ahead of their translation.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_api::any_object::AnyObject;
@@ -100,14 +100,21 @@ impl FollowedSlices {
         changed_owners(&self.translated, &self.followed)
     }
 
-    /// The keys of the objects through which a cluster can have the endpoints of `owner`.
-    pub(super) fn backends_of(&self, owner: &SliceOwner) -> Vec<ObjectKey> {
-        let mut keys = vec![owner.key.clone()];
-        for backend in self.translated.backends().in_namespace(&owner.key.namespace) {
-            if let Some(service) = &backend.spec.kubernetes_service
-                && *service.name == *owner.key.name
-            {
-                keys.push(backend.key());
+    /// The keys of the objects through which a cluster can have the endpoints of `owners`.
+    pub(super) fn backends_of(&self, owners: &BTreeSet<SliceOwner>) -> Vec<ObjectKey> {
+        let mut keys = Vec::new();
+        let mut by_namespace: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        for SliceOwner { key, kind: _ } in owners {
+            keys.push(key.clone());
+            by_namespace.entry(&key.namespace).or_default().insert(&key.name);
+        }
+        for (namespace, names) in by_namespace {
+            for backend in self.translated.backends().in_namespace(namespace) {
+                if let Some(service) = &backend.spec.kubernetes_service
+                    && names.contains(&*service.name)
+                {
+                    keys.push(backend.key());
+                }
             }
         }
         keys

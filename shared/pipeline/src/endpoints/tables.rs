@@ -67,10 +67,8 @@ impl ServedTables {
 
         self.index.update(&self.translated_table);
         let mut names = BTreeSet::new();
-        for owner in owners {
-            for backend in slices.backends_of(owner) {
-                names.extend(self.index.assignments_of(&backend).cloned());
-            }
+        for backend in slices.backends_of(owners) {
+            names.extend(self.index.assignments_of(&backend).cloned());
         }
 
         let changes_of = |backend: &LocalityBackend<'_>| slices.changes_of(backend, config);

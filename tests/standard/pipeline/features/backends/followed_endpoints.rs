@@ -117,6 +117,9 @@ fn followed_endpoints_equal_those_of_their_translation_in_every_kind_of_cluster(
         with_rule(TO_CART),
         with_rule("backendRefs: [{name: stock, port: 80, weight: 9}, {name: cart, port: 80, weight: 3}]"),
         with_rule("backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: cart, port: 80}]"),
+        with_rule(
+            "backendRefs: [{name: cart, port: 80}, {group: multicluster.x-k8s.io, kind: ServiceImport, name: cart, port: 80}]",
+        ),
         with_rule(&format!("{TO_CART}, filters: [{mirror}]")),
         [with_rule(to_backend), vec![object("Backend", "shop", standby)]].concat(),
         with_layer4_route("TCP"),
@@ -155,6 +158,19 @@ fn backend_that_loses_its_last_endpoint_is_served_without_any() {
         &translate(&documents, &cart("")),
     );
     assert_eq!(ProxyConfig::served(tables.wire()).endpoints(CLUSTER), ["10.0.1.1:8080"]);
+}
+
+#[test]
+fn backend_that_gets_an_address_of_another_backend_waits_for_its_translation() {
+    let documents = with_rule("backendRefs: [{name: cart, port: 80}, {name: stock, port: 80}]");
+    let served = translate(&documents, &cart(OLD_PODS));
+    for pods in [
+        "{addresses: [10.0.1.1]}",
+        "{addresses: [10.0.0.1]}, {addresses: [10.0.1.1]}",
+    ] {
+        let tables = follow(&served, &translate(&documents, &cart(pods)));
+        assert!(tables.wire().has_versions_of(&served.snapshots[FLEET].wire), "{pods}");
+    }
 }
 
 #[test]
