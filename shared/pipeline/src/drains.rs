@@ -40,7 +40,7 @@ pub fn predicted(before: &PipelineOutput, after: &PipelineOutput, ir_key: &str) 
     // endpoints can rename its credential.
     let is_changed = !old.table.has_versions_of(&new.table)
         || before.slot_inputs(ir_key).is_ok() != after.slot_inputs(ir_key).is_ok()
-        || old_inputs.credential_recipients.get(ir_key) != new_inputs.credential_recipients.get(ir_key);
+        || old_inputs.recipients.of_fleet(ir_key) != new_inputs.recipients.of_fleet(ir_key);
     let mut cache = WireCache::default();
     if is_changed
         && new.open.is_empty() == old.open.is_empty()

@@ -171,7 +171,10 @@ impl NameInputs {
 
         let mut has_changed = self.recipients.update(&previous, &self.source);
         for change in previous.resources.backends().changes(output.resources.backends()) {
-            if change.new.is_some_and(|backend| backend.spec.kubernetes_service.is_some()) {
+            if change
+                .new
+                .is_some_and(|backend| backend.spec.kubernetes_service.is_some())
+            {
                 has_changed |= self.service_backends.insert(change.key.clone());
             } else {
                 has_changed |= self.service_backends.remove(change.key);

@@ -141,6 +141,41 @@ fn injected_credential_keeps_its_name_when_a_route_of_another_gateway_or_of_none
 }
 
 #[test]
+fn injected_credential_is_renamed_for_an_edit_of_only_its_filter_its_backend_or_a_parent() {
+    let filter = route_filter("key", "credentialInjection: {credential: {valueRef: {name: key}}}");
+    let key = "apiVersion: v1\nkind: Secret\nmetadata: {name: key, namespace: shop}\nstringData: {credential: a}";
+    let backend = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {name: api, namespace: shop}\n\
+        spec: {endpoints: [{ip: {address: 10.1.0.1, port: 80}}]}";
+    let route = web("api, group: gateway.envoyproxy.io, kind: Backend", &filter_ref("key"));
+    let other = web("cart", &filter_ref("key")).replace("name: web", "name: elsewhere");
+    let of_tenant = other.replace("name: edge, namespace: infra", "kind: ListenerSet, name: tenant");
+    let tenant = "apiVersion: gateway.networking.k8s.io/v1\nkind: ListenerSet\nmetadata: {name: tenant, namespace: shop}\n\
+        spec: {parentRef: {name: edge, namespace: infra}, listeners: [{name: http, port: 81, protocol: HTTP}]}";
+    let gateway = GATEWAY.replace(
+        "  listeners:",
+        "  allowedListeners: {namespaces: {from: All}}\n  listeners:",
+    );
+
+    let mut fleet = Fleet::new();
+    let mut credential = |edited: &[&str]| {
+        let documents = [&[gateway.as_str(), &route, &of_tenant, key], edited].concat();
+        name(&fleet.sent(&documents), Secret, "credential")
+    };
+    let first = credential(&[&filter, backend]);
+    let with_header = filter.replace("credential: {", "header: x-key, credential: {");
+    let moved = backend.replace("10.1.0.1", "10.1.0.2");
+    let edits: [&[&str]; 3] = [
+        &[&with_header, backend],
+        &[&filter, &moved],
+        &[&filter, backend, tenant],
+    ];
+    for edited in edits {
+        assert_ne!(credential(edited), first, "{edited:?}");
+        assert_eq!(credential(&[&filter, backend]), first, "{edited:?}");
+    }
+}
+
+#[test]
 fn renewed_ca_of_a_backend_or_a_processor_changes_only_its_secret() {
     let tls = "apiVersion: gateway.networking.k8s.io/v1\nkind: BackendTLSPolicy\nmetadata: {name: cart, namespace: shop}\n\
         spec: {targetRefs: [{group: '', kind: Service, name: cart}], \
