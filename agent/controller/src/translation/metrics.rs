@@ -1,11 +1,12 @@
 //! Metrics that are read from the latest translation at each scrape, so that they add no work to a translation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use gateway_agent_provider::LoadedObjects;
 use gateway_agent_support::metrics::{GaugeSample, Metrics};
 use gateway_agent_support::tls::server_config::first_expiry;
+use gateway_ir::serialization::bytes::Bytes;
 use gateway_ir::xds::Xds;
 use gateway_translate::fleets::fleet::Fleet;
 use tokio::sync::watch;
@@ -16,25 +17,39 @@ use super::LatestTranslation;
 const INVALID_CERTIFICATE: [&str; 2] = ["InvalidCertificateRef", "PartiallyInvalidCertificateRef"];
 
 /// The certificate of a fleet's listeners that expires first.
+#[derive(Default)]
 struct EarliestExpiry {
-    /// The listeners that it was found in. Certificates are parsed again only when these change.
+    /// The listeners that it was found in.
     frame: Weak<Xds>,
+    /// The expiry of each of their certificates, so that a renewal parses only one.
+    parsed: HashMap<Bytes, Option<i64>>,
     /// Its expiry in Unix seconds, and its Secret.
     found: Option<(i64, String)>,
 }
 
 impl EarliestExpiry {
-    fn find(frame: &Arc<Xds>) -> Self {
+    /// Changes to the listeners of `frame`.
+    fn update(&mut self, frame: &Arc<Xds>) {
+        if self.frame.as_ptr() == Arc::as_ptr(frame) {
+            return;
+        }
+        let known = std::mem::take(&mut self.parsed);
         let http = frame.http.iter().filter_map(|listener| listener.tls.as_ref());
         let tcp = frame.tcp.iter().filter_map(|listener| listener.tls.as_ref());
-        let certificates = http.chain(tcp).flat_map(|tls| &tls.certificates);
-        let found = certificates
-            .filter_map(|secret| Some((first_expiry(secret.certificate.as_slice())?, &secret.name)))
-            .min();
-        Self {
-            frame: Arc::downgrade(frame),
-            found: found.map(|(expiry, secret)| (expiry, secret.clone())),
+
+        let mut expiries = Vec::new();
+        for secret in http.chain(tcp).flat_map(|tls| &tls.certificates) {
+            let pem = &secret.certificate;
+            let expiry = self.parsed.entry(pem.clone()).or_insert_with(|| match known.get(pem) {
+                Some(expiry) => *expiry,
+                None => first_expiry(pem.as_slice()),
+            });
+            if let Some(expiry) = *expiry {
+                expiries.push((expiry, &secret.name));
+            }
         }
+        self.found = expiries.into_iter().min().map(|(expiry, name)| (expiry, name.clone()));
+        self.frame = Arc::downgrade(frame);
     }
 }
 
@@ -86,10 +101,8 @@ fn fleets(latest: &LatestTranslation) -> Vec<Arc<Fleet>> {
 fn expiries(fleets: &[Arc<Fleet>], known: &mut BTreeMap<Arc<str>, EarliestExpiry>) -> Vec<GaugeSample> {
     let mut before = std::mem::take(known);
     for fleet in fleets {
-        let earliest = match before.remove(&fleet.ir_key) {
-            Some(kept) if kept.frame.as_ptr() == Arc::as_ptr(&fleet.frame) => kept,
-            _ => EarliestExpiry::find(&fleet.frame),
-        };
+        let mut earliest = before.remove(&fleet.ir_key).unwrap_or_default();
+        earliest.update(&fleet.frame);
         known.insert(Arc::clone(&fleet.ir_key), earliest);
     }
 
