@@ -17,7 +17,6 @@ use super::nack::{self, Culprit};
 use super::{processes, rollout};
 use crate::direct::presence;
 use crate::facts::ExplainContext;
-use crate::facts::provenance::GeneratedResources;
 use crate::indexes::memo::address_of;
 use crate::indexes::resource_sets::{ResourceSet, ResourceSets};
 use crate::root_cause::blame_fleet;

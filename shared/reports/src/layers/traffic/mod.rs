@@ -27,7 +27,6 @@ use super::snapshot::why_never_published;
 use super::{endpoints, processes, rollout};
 use crate::facts::ExplainContext;
 use crate::facts::index::XdsIndex;
-use crate::facts::provenance::GeneratedResources;
 use crate::facts::suppression::acknowledged_problems;
 use crate::indexes::memo::address_of;
 use crate::indexes::resource_sets::{ResourceSet, ResourceSets};
