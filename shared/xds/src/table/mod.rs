@@ -260,7 +260,8 @@ pub struct XdsResources {
     listeners: ResourcesOfType,
     routes: ResourcesOfType,
     runtimes: ResourcesOfType,
-    /// These three are only set on the wire.
+    /// These four are only set on the wire.
+    pub(crate) must_have_usual_names: bool,
     pub(crate) credential_recipients: Arc<CredentialRecipients>,
     pub(crate) metadata_scope: MetadataScope,
     pub(crate) slots: Option<Arc<FleetSlots>>,

@@ -38,10 +38,10 @@ impl XdsResources {
             for listener in &port.tcp {
                 let routes = listener.routes.iter().filter(|route| chains.contains(&route.name));
                 let destinations = routes.filter_map(|route| route.destination.as_ref());
-                drained.insert(
-                    &listener.core.name,
-                    destinations.map(|destination| Arc::clone(&destination.name)).collect(),
-                );
+                for destination in destinations {
+                    let names: &mut Vec<_> = drained.entry(&listener.core.name).or_default();
+                    names.push(Arc::clone(&destination.name));
+                }
             }
         }
         drained

@@ -12,10 +12,10 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::shapes::{CHAIN_NAME, DEFAULT_CHAIN, NAME, content_at, shaped_fields, socket, text};
+use super::shapes::{CHAIN_NAME, DEFAULT_CHAIN, FILTER_CHAINS, NAME, content_at, shaped_fields, socket, text};
 use crate::filter_hash::without_hashes;
 use crate::filter_slots::renewal::{plan_under, with_slot_names};
-use crate::message::decode::may_mention;
+use crate::message::decode::{contents, may_mention};
 use crate::message::encode::put_field;
 use crate::table::hashed_name::NameHash;
 use crate::table::{FleetSlots, Resource, ResourceType, XdsResources};
@@ -25,9 +25,12 @@ const SOCKET_MARK: &str = "/@";
 /// What ends them, in the version of a listener with renewed slots.
 const RENEWAL_MARK: &str = "/=";
 
-/// The paths from a listener to the name of its default chain, and to that of this chain's route configuration.
+/// The path from a listener to the name of its default chain.
 const DEFAULT_CHAIN_NAME: [u32; 2] = [DEFAULT_CHAIN, CHAIN_NAME];
-const DEFAULT_ROUTES_NAME: [u32; 6] = [DEFAULT_CHAIN, 3, 4, 2, 3, 2];
+/// The field number of `FilterChain.filters`.
+const FILTERS: u32 = 3;
+/// The path from the network filter of a connection manager to the name of its route configuration.
+const ROUTES_NAME: [u32; 4] = [4, 2, 3, 2];
 
 /// What follows the hash in the version of `listener`. `None` if it has no address.
 pub fn version_suffix(listener: &Resource) -> Option<String> {
@@ -123,6 +126,9 @@ impl KeptNames {
     pub fn new(table: &XdsResources, proxy: &ProxyListeners) -> Self {
         let listeners = table.of(ResourceType::Listener);
         let mut kept = Self::default();
+        if table.must_have_usual_names {
+            return kept;
+        }
         let mut used_by_listeners = BTreeSet::new();
         let mut used_by_chains = BTreeSet::new();
         let mut new_listeners = Vec::new();
@@ -243,21 +249,17 @@ fn default_chain_name(listener: &Resource) -> &str {
 }
 
 /// The route configuration of the default chain of `listener`, and its name if that chain is named `chain`. `None` if the
-/// chain has that name or no routes, or if `table` has other routes of that name.
+/// chain has that name, if its routes aren't its own, or if `table` has other routes of that name.
 fn renamed_routes(listener: &Resource, chain: &str, table: &XdsResources) -> Option<Renaming> {
     let own_name = default_chain_name(listener);
     if chain.is_empty() || own_name.is_empty() || chain == own_name {
         return None;
     }
     let configs = table.of(ResourceType::Route);
-    let named = |plain: &str| {
-        configs
-            .get(plain)
-            .into_iter()
-            .chain(configs.starting_with(format!("{plain}~")))
-    };
-    let routes = named(own_name).next()?;
-    if named(chain).next().is_some() {
+    let manager = contents(content_at(&listener.body, &[DEFAULT_CHAIN])?, FILTERS).last()?;
+    let routes = configs.get(text(content_at(manager, &ROUTES_NAME)?))?;
+    let is_taken = configs.get(chain).is_some() || configs.starting_with(format!("{chain}~")).next().is_some();
+    if is_taken || without_hashes(&routes.name) != own_name || request_count(table, &routes.name) > 1 {
         return None;
     }
     let name = match table.slot_plan(&routes.name) {
@@ -267,12 +269,25 @@ fn renamed_routes(listener: &Resource, chain: &str, table: &XdsResources) -> Opt
     Some((Arc::clone(&routes.name), name.into()))
 }
 
+/// How many filter chains of `table` request the route configuration `routes`. A patch can add one.
+fn request_count(table: &XdsResources, routes: &str) -> usize {
+    let mut count = 0;
+    for listener in table.of(ResourceType::Listener).iter() {
+        for chain in contents(&listener.body, FILTER_CHAINS).chain(contents(&listener.body, DEFAULT_CHAIN)) {
+            let mut filters = contents(chain, FILTERS);
+            count += usize::from(filters.any(|filter| content_at(filter, &ROUTES_NAME) == Some(routes.as_bytes())));
+        }
+    }
+    count
+}
+
 /// `listener` with this `name`, and with these `routes` in its default chain.
 fn renamed_listener(listener: &Resource, name: &Arc<str>, routes: Option<&Renaming>, table: &XdsResources) -> Resource {
     let mut body = with_text(&listener.body, &[NAME], &listener.name, name);
     if let Some((old, new)) = routes {
         body = with_text(&body, &DEFAULT_CHAIN_NAME, without_hashes(old), without_hashes(new));
-        body = with_text(&body, &DEFAULT_ROUTES_NAME, old, new);
+        let path = [[DEFAULT_CHAIN, FILTERS].as_slice(), &ROUTES_NAME].concat();
+        body = with_text(&body, &path, old, new);
         if table.slot_plan(old).is_some() {
             body = with_slot_names(body, old, new);
         }

@@ -31,6 +31,7 @@ use names::{WireNames, cluster_naming, secret_hash};
 use owners::INJECTED_CREDENTIAL;
 use reader::MetadataReader;
 use rewrite::{EarlierMessage, RenamedResources, WireRewriter};
+use shapes::socket;
 use survey::UseChanges;
 use uses::{ALL_DESTINATIONS, ResourceUse, ResourceUses};
 
@@ -96,7 +97,8 @@ impl WireCache {
         }
     }
 
-    /// Gives no cluster or secret a hash. Without slots, proxies then get the table as it is displayed.
+    /// Gives no cluster or secret a hash, and lets no proxy keep a name. Without slots, proxies then get the table as it is
+    /// displayed.
     #[doc(hidden)]
     pub const fn keep_usual_names(&mut self) {
         self.names.keeps_all = true;
@@ -138,6 +140,7 @@ impl WireCache {
         } else if self.names.keeps_all {
             let mut plain = with_plain_names(table);
             plain.metadata_scope = MetadataScope::Everything;
+            plain.must_have_usual_names = true;
             self.result.resources = Arc::new(plain);
         } else {
             self.follow(table, scope, bootstrap);
@@ -161,6 +164,7 @@ impl WireCache {
         // Each type only refers to those before it, except that listeners name their route configurations.
         let mut wire = XdsResources::clone(&self.listed);
         wire.metadata_scope = scope;
+        wire.must_have_usual_names = self.names.keeps_all;
         wire.credential_recipients = Arc::clone(&self.names.credential_recipients);
         let nothing = RenamedResources::default();
         let mut secrets = self.outdated(ResourceType::Secret, &previous, &changed_uses, &nothing);
@@ -178,10 +182,14 @@ impl WireCache {
         for name in clusters {
             self.write_cluster(name, &mut wire, &mut renamed);
         }
-        for name in self.outdated(ResourceType::Listener, &previous, &[], &renamed) {
-            self.write_listener(&name, &mut wire);
+        let listeners = self.outdated(ResourceType::Listener, &previous, &[], &renamed);
+        for name in &listeners {
+            self.write_listener(name, &mut wire);
         }
-        *wire.of_mut(ResourceType::Route) = self.route_configs(&previous, &renamed);
+        let has_other_routes = changed_names(ResourceType::Route, &previous, table).next().is_some();
+        if has_other_routes || !listeners.is_empty() || !renamed.is_empty() {
+            *wire.of_mut(ResourceType::Route) = self.route_configs(&previous, &renamed);
+        }
         *wire.of_mut(ResourceType::Runtime) = table.of(ResourceType::Runtime).clone();
 
         self.listed = Arc::new(wire);
@@ -193,22 +201,26 @@ impl WireCache {
         let old_bootstrap = std::mem::replace(&mut self.bootstrap, bootstrap.to_owned());
         survey.compare_bootstraps(&old_bootstrap, bootstrap);
 
-        for kind in [ResourceType::Cluster, ResourceType::Listener] {
-            for name in changed_names(kind, previous, &self.table) {
-                let old = body(previous.of(kind).get(name));
-                survey.compare(kind, name, old, body(self.table.of(kind).get(name)));
-            }
+        for name in changed_names(ResourceType::Cluster, previous, &self.table) {
+            let old = body(previous.of(ResourceType::Cluster).get(name));
+            survey.compare_clusters(name, old, body(self.table.of(ResourceType::Cluster).get(name)));
         }
 
-        let mut old_configs = distinct_route_configs(previous);
-        for (name, new) in distinct_route_configs(&self.table) {
-            let old = old_configs.remove(name);
-            if old.is_none_or(|old| old.version != new.version) {
-                survey.compare(ResourceType::Route, &name.into(), body(old), &new.body);
+        for (old, new) in changed_listeners(previous, &self.table) {
+            if let (Some(old), Some(new)) = (old, new) {
+                self.uses.rename_listener(&old.name, &new.name);
             }
+            survey.compare_listeners(old, new);
         }
-        for (name, old) in old_configs {
-            survey.compare(ResourceType::Route, &name.into(), &old.body, &[]);
+
+        let changed_routes = changed_names(ResourceType::Route, previous, &self.table);
+        let plain_names: BTreeSet<&str> = changed_routes.map(|name| without_hashes(name)).collect();
+        for name in plain_names {
+            let old = any_route_config(previous, name);
+            let new = any_route_config(&self.table, name);
+            if old.map(|old| old.version) != new.map(|new| new.version) {
+                survey.compare_routes(&name.into(), body(old), body(new));
+            }
         }
         self.uses.update(survey.added, survey.removed)
     }
@@ -377,10 +389,40 @@ fn changed_names<'t>(
     })
 }
 
+/// The old and the new version of each changed listener. One that takes the socket of a removed one is its new version.
+fn changed_listeners<'t>(
+    old: &'t XdsResources,
+    new: &'t XdsResources,
+) -> Vec<(Option<&'t Resource>, Option<&'t Resource>)> {
+    let version_in = |table: &'t XdsResources, name: &str| table.of(ResourceType::Listener).get(name).map(Arc::as_ref);
+    let mut changed = Vec::new();
+    let mut added = Vec::new();
+    let mut removed: BTreeMap<Option<u64>, Vec<&Resource>> = BTreeMap::new();
+    for name in changed_names(ResourceType::Listener, old, new) {
+        match (version_in(old, name), version_in(new, name)) {
+            (None, Some(listener)) => added.push(listener),
+            (Some(listener), None) => removed.entry(socket(&listener.body)).or_default().push(listener),
+            versions => changed.push(versions),
+        }
+    }
+    for listener in added {
+        let predecessor = removed.get_mut(&socket(&listener.body)).and_then(Vec::pop);
+        changed.push((predecessor, Some(listener)));
+    }
+    changed.extend(removed.into_values().flatten().map(|listener| (Some(listener), None)));
+    changed
+}
+
 /// The route configurations by plain name: those that differ only in their hashes share a body.
 fn distinct_route_configs(table: &XdsResources) -> BTreeMap<&str, &Arc<Resource>> {
     let configs = table.of(ResourceType::Route).iter();
     configs.map(|config| (without_hashes(&config.name), config)).collect()
+}
+
+/// One of the route configurations with this `plain` name.
+fn any_route_config<'t>(table: &'t XdsResources, plain: &str) -> Option<&'t Arc<Resource>> {
+    let configs = table.of(ResourceType::Route);
+    configs.starting_with(format!("{plain}~")).last().or(configs.get(plain))
 }
 
 fn body(resource: Option<&Arc<Resource>>) -> &[u8] {

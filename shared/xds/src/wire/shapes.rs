@@ -6,7 +6,6 @@ use FieldContent::{
     AccessLog, Any, ChoosesCluster, Cluster, ConnectionManager, Endpoints, EnvoyGrpc, FilterKey, HttpFilter, Items,
     KeyFetch, Label, Message, Metadata, Oidc, Proxy, ReadsCluster, RouteConfig, Secret, Tracing,
 };
-
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::message::decode::{contents, fields};
@@ -77,6 +76,7 @@ pub(super) const VALUE: u32 = 2;
 
 /// Field numbers of `Listener`, and that of `FilterChain.name`.
 const ADDRESS: u32 = 2;
+pub(super) const FILTER_CHAINS: u32 = 3;
 pub(super) const LISTENER_FILTERS: u32 = 9;
 pub(super) const DEFAULT_CHAIN: u32 = 25;
 pub(super) const CHAIN_NAME: u32 = 7;
@@ -85,7 +85,7 @@ const SOCKET_FIELDS: [u32; 3] = [ADDRESS, 18, 29];
 
 pub(super) const LISTENER: Shape = &[
     (NAME, "name", Label),
-    (3, "filter_chains", Proxy(FILTER_CHAIN)),
+    (FILTER_CHAINS, "filter_chains", Proxy(FILTER_CHAIN)),
     (LISTENER_FILTERS, "listener_filters", Proxy(LISTENER_FILTER)),
     (22, "access_log", AccessLog),
     (DEFAULT_CHAIN, "default_filter_chain", Proxy(FILTER_CHAIN)),

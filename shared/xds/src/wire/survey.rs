@@ -15,8 +15,8 @@ use super::uses::{ALL_DESTINATIONS, NameUse, ResourceUse};
 use crate::listener::TLS_INSPECTOR;
 use crate::message::decode::{contents, fields, may_mention};
 use crate::message::metadata::other_namespaces;
-use crate::table::ResourceType;
 use crate::table::route_configuration::route_name;
+use crate::table::{Resource, ResourceType};
 use crate::telemetry::request_log::is_request_log;
 
 /// The path from an `EdsClusterConfig` to `ConfigSource.ads`.
@@ -39,21 +39,26 @@ struct Site<'n> {
 }
 
 impl UseChanges {
-    /// Compares two bodies of a resource. One that doesn't exist is empty.
-    pub(super) fn compare(&mut self, kind: ResourceType, name: &Arc<str>, old: &[u8], new: &[u8]) {
-        let shape = match kind {
-            ResourceType::Cluster => shapes::CLUSTER,
-            ResourceType::Listener => return self.compare_listeners(name, old, new),
-            ResourceType::Route => shapes::ROUTE_CONFIGURATION,
-            ResourceType::Endpoints | ResourceType::Secret | ResourceType::Runtime => return,
-        };
-        self.compare_messages(Site { kind, name, seed: 0 }, shape, old, new);
+    /// Compares two bodies of a cluster. One that doesn't exist is empty.
+    pub(super) fn compare_clusters(&mut self, name: &Arc<str>, old: &[u8], new: &[u8]) {
+        let kind = ResourceType::Cluster;
+        self.compare_messages(Site { kind, name, seed: 0 }, shapes::CLUSTER, old, new);
     }
 
-    /// Searches each field on its own, so that a filter chain which both versions have is skipped.
-    fn compare_listeners(&mut self, name: &Arc<str>, old: &[u8], new: &[u8]) {
-        let old_fields = listener_fields(name, old);
-        let new_fields = listener_fields(name, new);
+    /// The same for a route configuration.
+    pub(super) fn compare_routes(&mut self, name: &Arc<str>, old: &[u8], new: &[u8]) {
+        let kind = ResourceType::Route;
+        self.compare_messages(Site { kind, name, seed: 0 }, shapes::ROUTE_CONFIGURATION, old, new);
+    }
+
+    /// Searches each field on its own, so that a filter chain which both versions have is skipped. All uses get the name
+    /// of the `new` version, if there is one.
+    pub(super) fn compare_listeners(&mut self, old: Option<&Resource>, new: Option<&Resource>) {
+        let Some(Resource { name, .. }) = new.or(old) else {
+            return;
+        };
+        let old_fields = old.map(listener_fields).unwrap_or_default();
+        let new_fields = new.map(listener_fields).unwrap_or_default();
         let uses_in = |&(seed, field): &(u64, &[u8])| {
             let kind = ResourceType::Listener;
             own_uses(Site { kind, name, seed }, shapes::LISTENER, false, field)
@@ -104,14 +109,15 @@ impl UseChanges {
 }
 
 /// The distinct fields of `listener`, each with the seed of its site.
-fn listener_fields<'l>(name: &str, listener: &'l [u8]) -> FxHashSet<(u64, &'l [u8])> {
+fn listener_fields(listener: &Resource) -> FxHashSet<(u64, &[u8])> {
+    let Resource { name, body, .. } = listener;
     // A listener that tells server names apart is shared, and has the name of whichever Gateway listener is first.
-    let is_shared = contents(listener, shapes::LISTENER_FILTERS).any(|filter| may_mention(filter, TLS_INSPECTOR));
-    let seed = match shapes::socket(listener) {
+    let is_shared = contents(body, shapes::LISTENER_FILTERS).any(|filter| may_mention(filter, TLS_INSPECTOR));
+    let seed = match shapes::socket(body) {
         Some(socket) if is_shared => socket,
         _ => xxh3_64(name.as_bytes()),
     };
-    shaped_fields(listener, &[]).map(|field| (seed, field.whole)).collect()
+    shaped_fields(body, &[]).map(|field| (seed, field.whole)).collect()
 }
 
 /// The secrets that the encoded `cluster` refers to in fields that are rewritten.

@@ -76,6 +76,27 @@ impl ResourceUses {
         changed
     }
 
+    /// Moves the readers of metadata in the listener `old` to `new`, which has none.
+    pub(super) fn rename_listener(&mut self, old: &Arc<str>, new: &Arc<str>) {
+        let first_in = |name: &Arc<str>, route| {
+            ResourceUse::Metadata(
+                ResourceType::Listener,
+                Arc::clone(name),
+                route,
+                MetadataAccess::FormatString,
+            )
+        };
+        // No reader in a listener has a route.
+        let of_old = first_in(old, None)..first_in(old, Some(String::new()));
+        let readers: Vec<_> = self.0.extract_if(of_old, |_, _| true).collect();
+        for (mut reader, count) in readers {
+            if let ResourceUse::Metadata(_, name, ..) = &mut reader {
+                *name = Arc::clone(new);
+            }
+            self.0.insert(reader, count);
+        }
+    }
+
     /// The uses of `name`, in order.
     pub(super) fn of(&self, name: &str) -> impl Iterator<Item = NameUse> {
         let from_first = self.0.range(ResourceUse::Name(name.to_owned(), NameUse::Read)..);

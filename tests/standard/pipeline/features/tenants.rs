@@ -6,9 +6,11 @@ use gateway_pipeline::drains::{predicted, published};
 use gateway_pipeline_tests::certificates::{TestCa, secret};
 use gateway_pipeline_tests::manifests::{GATEWAY, service};
 use gateway_pipeline_tests::pipeline::Pipeline;
+use gateway_xds::MetadataReader;
 use gateway_xds::kept_names::{KeptNames, ProxyListeners, version_suffix};
+use gateway_xds::message::decode::without_fields;
 use gateway_xds::table::ResourceType::{Listener, Route};
-use gateway_xds::table::XdsResources;
+use gateway_xds::table::{Resource, XdsResources};
 
 const WITH_SLOTS: &str = "runtimeFlags: {enabled: [UnknownFieldWarnings]}";
 const WITHOUT_SLOTS: &str = "runtimeFlags: {disabled: [FilterSlots]}";
@@ -132,6 +134,68 @@ fn proxy_gets_the_same_versions_if_only_the_name_of_a_shared_chain_changes() {
             );
         }
     }
+}
+
+/// The names that a proxy with the resources `before` keeps in those `after`.
+fn kept_names(before: &XdsResources, after: &XdsResources) -> KeptNames {
+    let mut proxy = ProxyListeners::default();
+    for listener in before.of(Listener).iter() {
+        proxy.add_sent(listener);
+    }
+    KeptNames::new(after, &proxy)
+}
+
+#[test]
+fn proxy_keeps_no_name_if_hashed_names_are_disabled() {
+    for disabled in ["HashedNames", "HashedNames, FilterSlots"] {
+        let mut fleet = fleet(&format!("runtimeFlags: {{disabled: [{disabled}]}}"));
+        fleet.write("b.yaml", &[&tenant("b", HTTPS)]);
+        let before = wire(&fleet);
+        assert_eq!(drained_by(&mut fleet, "a.yaml", &[&tenant("a", HTTPS)]), ["b"]);
+        assert!(kept_names(&before, &wire(&fleet)).is_empty());
+    }
+}
+
+#[test]
+fn route_configuration_that_another_listener_requests_keeps_the_name_in_the_table() {
+    let mut fleet = fleet(WITHOUT_SLOTS);
+    fleet.write("b.yaml", &[&tenant("b", HTTP)]);
+    let before = wire(&fleet);
+    fleet.write("a.yaml", &[&tenant("a", HTTP)]);
+    let mut after = XdsResources::clone(&wire(&fleet));
+    assert_ne!(kept_names(&before, &after).apply(&after).of(Route), after.of(Route));
+
+    // As a patch may add it.
+    let first = after.of(Listener).get("infra/edge/shop/a/web").unwrap();
+    let second = Resource::new("patched", without_fields(&first.body, &[1, 2]));
+    after.of_mut(Listener).insert(Arc::new(second));
+    let sent = kept_names(&before, &after).apply(&after);
+    assert_eq!(sent.of(Route), after.of(Route));
+    assert!(sent.of(Listener).get("infra/edge/shop/b/web").is_some());
+}
+
+#[test]
+fn reader_of_metadata_follows_its_listener_to_another_name() {
+    let format = "{name: x-owner, value: '%METADATA(ROUTE:envoy-gateway:resources)%'}";
+    let headers = format!("headers: {{earlyRequestHeaders: {{set: [{format}]}}}}");
+    let reader = policy("ClientTrafficPolicy", "ListenerSet", "b", &headers);
+    let listeners_with_readers = |fleet: &Pipeline| {
+        let mut names = Vec::new();
+        for reader in fleet.output().snapshots["infra/edge"].metadata_readers.iter() {
+            if let MetadataReader::Resource { name, .. } = reader {
+                names.push(name.to_string());
+            }
+        }
+        names
+    };
+    let mut fleet = fleet(WITH_SLOTS);
+    fleet.write("b.yaml", &[&tenant("b", HTTPS)]);
+    fleet.write("reader.yaml", &[&reader]);
+    assert_eq!(listeners_with_readers(&fleet), ["infra/edge/shop/b/web"]);
+    fleet.write("a.yaml", &[&tenant("a", HTTPS)]);
+    assert_eq!(listeners_with_readers(&fleet), ["infra/edge/shop/a/web"]);
+    fleet.write("reader.yaml", &[]);
+    assert_eq!(listeners_with_readers(&fleet), [""; 0]);
 }
 
 #[test]
