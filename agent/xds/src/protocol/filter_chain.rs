@@ -1,11 +1,14 @@
 //! Reads the filter chains of an encoded listener, and builds chains for listeners that never serve.
 
+use std::collections::BTreeSet;
+
 use envoy_types::pb::envoy::config::listener::v3::filter::ConfigType;
 use envoy_types::pb::envoy::config::listener::v3::{Filter, FilterChain, FilterChainMatch};
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_connection_manager::RouteSpecifier;
 use envoy_types::pb::google::protobuf::{Any, UInt32Value};
-use gateway_xds::message::decode::contents;
+use gateway_xds::message::decode::{contents, without_fields};
+use gateway_xds::message::encode::put_field;
 use prost::{Message as _, Name as _};
 
 /// The field numbers of `Listener`.
@@ -16,6 +19,29 @@ pub(crate) const DEFAULT_FILTER_CHAIN: u32 = 25;
 /// The encoded filter chains of `listener`, with the default one.
 pub(crate) fn encoded_chains(listener: &[u8]) -> impl Iterator<Item = &[u8]> {
     contents(listener, FILTER_CHAINS).chain(contents(listener, DEFAULT_FILTER_CHAIN))
+}
+
+/// The encoded filter chains of `listener` that its `other` version doesn't have.
+pub(crate) fn chains_beyond<'l>(listener: &'l [u8], other: &[u8]) -> Vec<&'l [u8]> {
+    // Slices are only compared up to their first difference, which is cheaper than a hash of each.
+    let unchanged: BTreeSet<&[u8]> = encoded_chains(other).collect();
+    encoded_chains(listener)
+        .filter(|chain| !unchanged.contains(*chain))
+        .collect()
+}
+
+/// `listener` without the filter chains that its `other` version has too. With many tenants, that is almost all of it.
+/// `None` if they share no chain.
+pub(crate) fn without_shared_chains(listener: &[u8], other: &[u8]) -> Option<Vec<u8>> {
+    let own_chains = chains_beyond(listener, other);
+    if own_chains.len() == encoded_chains(listener).count() {
+        return None;
+    }
+    let mut body = without_fields(listener, &[FILTER_CHAINS, DEFAULT_FILTER_CHAIN]);
+    for chain in own_chains {
+        put_field(&mut body, FILTER_CHAINS, chain);
+    }
+    Some(body)
 }
 
 /// The names of the route configurations that `listener` requests. Nothing is decoded.

@@ -13,15 +13,12 @@ use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResourceCha
 use gateway_xds::{HASH_MARK, without_content_hash};
 
 use crate::cache::Snapshot;
-use crate::protocol::filter_chain::requested_routes;
+use crate::protocol::filter_chain::{requested_routes, without_shared_chains};
 use crate::protocol::hold::{Hold, HoldReason};
 use crate::protocol::proxy::known::KnownResource;
 use crate::protocol::proxy::type_state::{SentChange, SentTimes, TypeState};
 use crate::protocol::proxy::{ProxyState, RESUME_PAUSE};
-use crate::protocol::references::mentioned;
-
-/// How many clusters or route configurations are searched for one by one, before all references of a resource are collected.
-const SEARCHES: usize = 16;
+use crate::protocol::references::{SEARCHES, mentioned};
 
 /// The field number of `Cluster.health_checks`.
 const HEALTH_CHECKS: u32 = 8;
@@ -111,9 +108,21 @@ impl ProxyState {
     /// The route configurations that a listener must not begin to use yet. The preload listener or a draining one has
     /// requested them, and a new listener that names them serves them at once, however old or incomplete they are.
     fn outdated_routes(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, Hold> {
-        let mut outdated = BTreeMap::new();
+        let table = snapshot.table.of(ResourceType::Route);
         let in_flight = self.sent_times(ResourceType::Route);
-        for wanted in snapshot.table.of(ResourceType::Route).iter() {
+        let mut unsettled: Vec<_> = in_flight.keys().filter_map(|name| table.get(name)).collect();
+        if let Some(routes) = self.types.get(&ResourceType::Route) {
+            for change in routes.known.all().changes(table) {
+                if let XdsResourceChange::Updated(wanted) = change {
+                    unsettled.push(wanted);
+                }
+            }
+        } else {
+            unsettled.extend(table.iter());
+        }
+
+        let mut outdated = BTreeMap::new();
+        for wanted in unsettled {
             if let Some(hold) = self.wait_for_routes(wanted, &in_flight, now) {
                 outdated.insert(Arc::clone(&wanted.name), hold);
             }
@@ -257,7 +266,16 @@ impl PushGate {
         if self.unready.is_empty() {
             return None;
         }
-        if let Some(hold) = self.wait_for_clusters(snapshot, kind, resource) {
+        let for_cluster = if kind == ResourceType::Listener
+            && let Some(KnownResource::Sent(older)) = older
+            && let Some(changed) = without_shared_chains(&resource.body, &older.body)
+        {
+            // The other filter chains already serve, and may be those of thousands of tenants.
+            self.wait_for_clusters_in(&changed)
+        } else {
+            self.wait_for_clusters(snapshot, kind, resource)
+        };
+        if let Some(hold) = for_cluster {
             return Some(hold.clone());
         }
 
@@ -285,25 +303,31 @@ impl PushGate {
 
     /// The hold on a filter with this `config`, if it calls a cluster that isn't ready.
     pub(super) fn holds_filter(&self, config: &[u8]) -> Option<&Hold> {
-        let hold = if self.unready.len() <= SEARCHES {
-            let unready = self.unready.iter().find(|(cluster, _)| may_mention(config, cluster));
-            unready.map(|(_, hold)| hold)
-        } else {
-            let clusters = mentioned(config, |name| Some(Arc::clone(self.unready.get_key_value(name)?.0)));
-            clusters.first().and_then(|cluster| self.unready.get(cluster))
-        };
-        hold.or(self.unreported_clusters.as_ref())
+        self.wait_for_clusters_in(config).or(self.unreported_clusters.as_ref())
     }
 
-    /// The hold on `resource`, if it mentions an unready cluster.
-    fn wait_for_clusters(&self, snapshot: &Snapshot, kind: ResourceType, resource: &Resource) -> Option<&Hold> {
-        for (cluster, hold) in self.unready.iter().take(SEARCHES) {
-            if may_mention(&resource.body, cluster) {
-                return Some(hold);
-            }
+    /// The hold for one of the first few unready clusters, if the `encoded` message mentions it.
+    fn search(&self, encoded: &[u8]) -> Option<&Hold> {
+        let mut first_few = self.unready.iter().take(SEARCHES);
+        let (_, hold) = first_few.find(|(cluster, _)| may_mention(encoded, cluster))?;
+        Some(hold)
+    }
+
+    /// The hold on the `encoded` message, if it mentions an unready cluster.
+    fn wait_for_clusters_in(&self, encoded: &[u8]) -> Option<&Hold> {
+        let found = self.search(encoded);
+        if found.is_some() || self.unready.len() <= SEARCHES {
+            return found;
         }
-        if self.unready.len() <= SEARCHES {
-            return None;
+        let clusters = mentioned(encoded, |name| Some(Arc::clone(self.unready.get_key_value(name)?.0)));
+        self.unready.get(clusters.first()?)
+    }
+
+    /// The same for a `resource` of `snapshot`, whose references all streams share.
+    fn wait_for_clusters(&self, snapshot: &Snapshot, kind: ResourceType, resource: &Resource) -> Option<&Hold> {
+        let found = self.search(&resource.body);
+        if found.is_some() || self.unready.len() <= SEARCHES {
+            return found;
         }
         let clusters = snapshot.clusters_of(kind, resource);
         clusters.iter().find_map(|cluster| self.unready.get(cluster))

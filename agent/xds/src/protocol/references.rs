@@ -10,6 +10,9 @@ use std::sync::Arc;
 
 use gateway_xds::message::decode::{WireValue, is_message, values};
 
+/// How many names are searched for one by one, before all references of a resource are collected.
+pub(super) const SEARCHES: usize = 16;
+
 /// Messages nest about a dozen levels deep in what Envoy is sent; deeper "messages" are text that happens to parse.
 const MAX_DEPTH: u32 = 48;
 

@@ -12,3 +12,4 @@ mod rate_limit_wait;
 mod retention;
 mod sotw;
 mod startup;
+mod tenants;

@@ -1,6 +1,6 @@
 //! Decides when a proxy gets the preload listener, and which listeners wait for it.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -8,7 +8,7 @@ use gateway_xds::table::{Resource, ResourceType};
 
 use super::listener::{NAME, PreloadChain, preload_chain, preload_listener};
 use crate::cache::Snapshot;
-use crate::protocol::filter_chain::{encoded_chains, is_udp};
+use crate::protocol::filter_chain::{chains_beyond, is_udp};
 use crate::protocol::gate::BUSY_LIMIT;
 use crate::protocol::hold::{Hold, HoldReason};
 use crate::protocol::proxy::ProxyState;
@@ -208,7 +208,7 @@ fn listener_requests(listeners: &TypeState, listener: &Resource, snapshot: &Snap
 
     let mut new = requests.clone();
     if let Some(older) = listeners.known.sent(&listener.name) {
-        for chain in chains_beyond(older, Some(listener), snapshot) {
+        for chain in preload_chains_beyond(older, &listener.body, snapshot) {
             for request in &chain.requests {
                 new.remove(request);
             }
@@ -224,20 +224,15 @@ fn listener_requests(listeners: &TypeState, listener: &Resource, snapshot: &Snap
 /// A chain for each filter chain of `listener` that needs routes or secrets, and that the proxy's `listeners` don't have.
 fn preload_chains(listeners: &TypeState, listener: &Resource, snapshot: &Snapshot) -> Vec<PreloadChain> {
     let older = listeners.known.sent(&listener.name);
-    chains_beyond(listener, older.map(Arc::as_ref), snapshot)
+    preload_chains_beyond(listener, older.map_or(&[], |older| &older.body), snapshot)
 }
 
 /// A chain for each filter chain of `listener` that needs routes or secrets, and that its `other` version doesn't have.
-fn chains_beyond(listener: &Resource, other: Option<&Resource>, snapshot: &Snapshot) -> Vec<PreloadChain> {
-    let mut unchanged = HashSet::new();
-    if let Some(other) = other {
-        unchanged.extend(encoded_chains(&other.body));
-    }
-
+fn preload_chains_beyond(listener: &Resource, other: &[u8], snapshot: &Snapshot) -> Vec<PreloadChain> {
     // The TCP listener beside a QUIC listener has the same secrets.
     let has_secrets = !is_udp(&listener.body);
-    encoded_chains(&listener.body)
-        .filter(|chain| !unchanged.contains(chain))
+    chains_beyond(&listener.body, other)
+        .into_iter()
         .filter_map(|chain| preload_chain(chain, has_secrets, snapshot))
         .collect()
 }

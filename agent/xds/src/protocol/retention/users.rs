@@ -3,16 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_xds::message::decode::{may_mention, without_fields};
-use gateway_xds::message::encode::put_field;
+use gateway_xds::message::decode::may_mention;
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
 
 use crate::cache::Names;
-use crate::protocol::filter_chain::{DEFAULT_FILTER_CHAIN, FILTER_CHAINS, encoded_chains};
+use crate::protocol::filter_chain::{requested_routes, without_shared_chains};
 use crate::protocol::proxy::ProxyState;
 use crate::protocol::proxy::known::KnownResource;
 use crate::protocol::proxy::type_state::{SentChange, TypeState};
-use crate::protocol::references::mentioned;
+use crate::protocol::references::{SEARCHES, mentioned};
 use crate::protocol::slots::state::ProxySlots;
 
 #[derive(Debug, Default)]
@@ -46,14 +45,12 @@ impl OldUsers {
 
     /// Forgets the users that have ended. Returns the retained routes that the snapshot has again, and their listeners.
     pub(super) fn follow(&mut self, proxy: &ProxyState, slots: &ProxySlots) -> Vec<KnownResource> {
-        let mut returned = Vec::new();
+        let mut returned_routes = BTreeMap::new();
         let routes = proxy.types.get(&ResourceType::Route);
         if let Some(routes) = routes {
             for (name, old) in std::mem::take(&mut self.routes) {
                 if routes.known.has(&name) && !routes.retained.contains_key(&name) {
-                    let listeners = self.listeners.iter().filter(|old| may_mention(&old.body, &name));
-                    returned.extend(listeners.cloned().map(KnownResource::Sent));
-                    returned.push(old);
+                    returned_routes.insert(name, old);
                 }
             }
             for name in routes.retained.keys() {
@@ -63,11 +60,15 @@ impl OldUsers {
             }
         }
 
+        let with_returned_routes = self.listeners.iter().filter(|old| requests_any(old, &returned_routes));
+        let mut returned: Vec<_> = with_returned_routes.cloned().map(KnownResource::Sent).collect();
+        returned.extend(returned_routes.into_values());
+
         // A replaced listener may still serve while the next change of it waits: its replacement may be warming.
         let listeners = proxy.types.get(&ResourceType::Listener);
         let mut with_routes = BTreeSet::new();
         self.listeners.retain(|old| {
-            if self.routes.keys().any(|name| may_mention(&old.body, name)) {
+            if !with_routes.contains(&old.name) && requests_any(old, &self.routes) {
                 with_routes.insert(Arc::clone(&old.name));
             }
             // The later versions have the rest of an earlier one's chains.
@@ -133,19 +134,20 @@ impl OldUsers {
     }
 }
 
-/// `listener` without the filter chains that its `replacement` has too. With many tenants, that is almost all of it.
+/// `listener` without the filter chains that its `replacement` has too.
 fn replaced_part(listener: &Arc<Resource>, replacement: Option<&Resource>) -> Arc<Resource> {
-    let staying: BTreeSet<&[u8]> = replacement.iter().flat_map(|new| encoded_chains(&new.body)).collect();
-    if staying.is_empty() {
-        return Arc::clone(listener);
+    match replacement.and_then(|new| without_shared_chains(&listener.body, &new.body)) {
+        Some(body) => Arc::new(Resource::new(Arc::clone(&listener.name), body)),
+        None => Arc::clone(listener),
     }
-    let mut body = without_fields(&listener.body, &[FILTER_CHAINS, DEFAULT_FILTER_CHAIN]);
-    for chain in encoded_chains(&listener.body) {
-        if !staying.contains(chain) {
-            put_field(&mut body, FILTER_CHAINS, chain);
-        }
+}
+
+/// Whether `listener` requests one of these route configurations.
+fn requests_any(listener: &Resource, routes: &BTreeMap<Arc<str>, KnownResource>) -> bool {
+    if routes.len() <= SEARCHES {
+        return routes.keys().any(|name| may_mention(&listener.body, name));
     }
-    Arc::new(Resource::new(Arc::clone(&listener.name), body))
+    requested_routes(&listener.body).any(|name| routes.contains_key(name))
 }
 
 fn user_types(proxy: &ProxyState) -> impl Iterator<Item = &TypeState> {

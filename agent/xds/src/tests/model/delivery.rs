@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use gateway_xds::kept_names::{KeptNames, ProxyListeners};
 use gateway_xds::table::{ResourceType, XdsResources};
 
 use super::serving::{Fault, fault};
@@ -52,6 +53,7 @@ pub(super) fn check_agreement(stream: &XdsStream, proxy: &Proxy, table: &XdsReso
         return fault("a wait has no end, and no rejection explains it", held(stream));
     }
 
+    let table = under_names_of(proxy, table);
     for (kind, proxy_kind) in KINDS {
         if stream.settled(kind).is_none() {
             continue;
@@ -88,6 +90,7 @@ pub(super) fn check_end(stream: &XdsStream, proxy: &Proxy, table: &XdsResources)
     if !proxy.clusters.warming.is_empty() || !proxy.listeners.warming.is_empty() {
         return fault("something is still warming at the end", held(stream));
     }
+    let table = under_names_of(proxy, table);
     for (kind, proxy_kind) in KINDS {
         let has = versions(proxy, proxy_kind);
         let wanted: Vec<_> = table.of(kind).iter().collect();
@@ -113,6 +116,17 @@ pub(super) fn check_end(stream: &XdsStream, proxy: &Proxy, table: &XdsResources)
         }
     }
     Ok(())
+}
+
+/// `table` under the names that `proxy` has for its sockets.
+fn under_names_of(proxy: &Proxy, table: &XdsResources) -> XdsResources {
+    let mut listeners = ProxyListeners::default();
+    for listener in proxy.listeners.active.values().chain(proxy.listeners.warming.values()) {
+        if !listener.has_scoped_routes {
+            listeners.add_reported(&listener.name, &listener.version);
+        }
+    }
+    KeptNames::new(table, &listeners).apply(table)
 }
 
 /// Whether `proxy` would report its clusters and listeners as they are. It leaves out what it has applied of a rejected response.

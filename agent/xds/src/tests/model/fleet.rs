@@ -11,7 +11,7 @@ use envoy_types::pb::envoy::extensions::filters::network::http_connection_manage
 use gateway_xds::message::encode::{encode, pack};
 use gateway_xds::message::json::from_json;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
-use gateway_xds::{MetadataScope, WireCache};
+use gateway_xds::{MetadataScope, WireCache, without_hashes};
 use prost::Message as _;
 use rcgen::{CertifiedKey, KeyPair};
 use serde_json::{Map, Value, json};
@@ -72,6 +72,8 @@ pub(super) struct Version {
     pub(super) settings: usize,
     /// The certificate of a second listener. With 0 there is no such listener.
     pub(super) certificate: usize,
+    /// The tenant that is first on both ports, and so gives the listeners their names.
+    pub(super) first_tenant: usize,
     pub(super) mistake: Option<Mistake>,
 }
 
@@ -95,6 +97,10 @@ impl Version {
 
     pub(super) const fn corrected(self) -> Self {
         Self { mistake: None, ..self }
+    }
+
+    fn listener_name(self, section: &str) -> String {
+        format!("infra/edge/shop/tenant-{}/{section}", self.first_tenant)
     }
 
     fn has(self, mistake: Mistake) -> bool {
@@ -121,8 +127,8 @@ impl Fleet {
         let mut table = XdsResources::default();
         for (kind, json) in resources(version) {
             let entry = self.resources.entry(json.to_string());
-            let resource = entry.or_insert_with(|| Arc::new(from_json(kind, &json).unwrap()));
-            table.of_mut(kind).insert(Arc::clone(resource));
+            let encoded = entry.or_insert_with(|| Arc::new(resource(kind, json)));
+            table.of_mut(kind).insert(Arc::clone(encoded));
         }
         let cache = &mut self.caches[usize::from(has_slots)];
         cache.set_slot_inputs(has_slots.then(Arc::default));
@@ -144,10 +150,27 @@ impl Fleet {
     }
 }
 
+/// The body of a route configuration has its name without the filter hash.
+fn resource(kind: ResourceType, mut json: Value) -> Resource {
+    if kind != ResourceType::Route {
+        return from_json(kind, &json).unwrap();
+    }
+    let name: Arc<str> = json["name"].as_str().unwrap().into();
+    json["name"] = json!(without_hashes(&name));
+    Resource {
+        name,
+        ..from_json(kind, &json).unwrap()
+    }
+}
+
 /// `listener` with slots that only list the types of this fleet's filters. Copying the others would be most of a run's work.
 fn with_fewer_filter_types(listener: &Resource) -> Resource {
     let mut decoded = Listener::decode(&*listener.body).unwrap();
-    let Some(filter::ConfigType::TypedConfig(config)) = &mut decoded.filter_chains[0].filters[0].config_type else {
+    let chain = decoded
+        .default_filter_chain
+        .as_mut()
+        .or(decoded.filter_chains.first_mut());
+    let Some(filter::ConfigType::TypedConfig(config)) = &mut chain.unwrap().filters[0].config_type else {
         panic!("{} has no connection manager", listener.name);
     };
     let mut manager = hcm::HttpConnectionManager::decode(&*config.value).unwrap();
@@ -237,7 +260,9 @@ fn add_http_listener(version: Version, all: &mut Vec<(ResourceType, Value)>) {
         });
     }
     let routes = [(APP, vec![authorizer(version)]), (LAB, scripts)];
-    let (mut listener, mut route_config) = listener_and_routes("infra/edge/http", 20_080, version.settings, &routes);
+    let name = version.listener_name("http");
+    let (chain, mut route_config) = chain_and_routes(&name, "http", version.settings, &routes);
+    let mut listener = json!({"name": name, "address": address(20_080), "defaultFilterChain": chain});
     match version.mistake {
         Some(Mistake::UnloadableListener) => listener["listenerFilters"] = json!([{"name": UNLOADABLE}]),
         Some(Mistake::UndecodableListener) => listener["listenerFilters"] = json!([{"name": UNDECODABLE}, {}]),
@@ -255,10 +280,11 @@ fn add_http_listener(version: Version, all: &mut Vec<(ResourceType, Value)>) {
 
 fn add_https_listener(version: Version, all: &mut Vec<(ResourceType, Value)>) {
     let routes = [(APP, vec![authorizer(version)])];
-    let (mut listener, route_config) = listener_and_routes("infra/edge/https", 20_443, 0, &routes);
+    let (mut chain, route_config) = chain_and_routes("infra/edge/https", "https", 0, &routes);
     let name = format!("infra/certificate-{}", version.certificate);
     let context = json!({"tlsCertificateSdsSecretConfigs": [{"name": name, "sdsConfig": ads()}]});
-    listener["filterChains"][0]["transportSocket"] = tls_socket("DownstreamTlsContext", &context);
+    chain["transportSocket"] = tls_socket("DownstreamTlsContext", &context);
+    let listener = json!({"name": version.listener_name("https"), "address": address(20_443), "filterChains": [chain]});
     let certificate = json!({
         "certificateChain": {"inlineString": KEY_PAIR.cert.pem()},
         "privateKey": {"inlineString": KEY_PAIR.signing_key.serialize_pem()},
@@ -292,8 +318,8 @@ fn authorizer(version: Version) -> RouteFilter {
     }
 }
 
-/// A listener and its route configuration, as the translator writes them. Each of the `routes` has a cluster and filters.
-fn listener_and_routes(name: &str, port: u16, settings: usize, routes: &[(&str, Vec<RouteFilter>)]) -> (Value, Value) {
+/// A filter chain and its route configuration, as the translator writes them. Each of the `routes` has a cluster and filters.
+fn chain_and_routes(name: &str, scheme: &str, settings: usize, routes: &[(&str, Vec<RouteFilter>)]) -> (Value, Value) {
     let mut http_filters = Vec::new();
     let mut host_routes = Vec::new();
     for (index, (cluster, filters)) in routes.iter().enumerate() {
@@ -315,7 +341,7 @@ fn listener_and_routes(name: &str, port: u16, settings: usize, routes: &[(&str, 
     let router = packed("filters.http.router.v3.Router", json!({}));
     http_filters.push(json!({"name": "envoy.filters.http.router", "typedConfig": router}));
 
-    let mut manager = json!({"statPrefix": name, "httpFilters": http_filters, "xffNumTrustedHops": settings});
+    let mut manager = json!({"statPrefix": scheme, "httpFilters": http_filters, "xffNumTrustedHops": settings});
     let routes_name = format!("{name}~{:08x}", xxh3_64(manager.to_string().as_bytes()) >> 32);
     manager["rds"] = json!({"routeConfigName": routes_name, "configSource": ads()});
     let network_filter = json!({
@@ -323,7 +349,7 @@ fn listener_and_routes(name: &str, port: u16, settings: usize, routes: &[(&str, 
         "typedConfig": packed("filters.network.http_connection_manager.v3.HttpConnectionManager", manager),
     });
     (
-        json!({"name": name, "address": address(port), "filterChains": [{"filters": [network_filter]}]}),
+        json!({"name": name, "filters": [network_filter]}),
         json!({"name": routes_name, "virtualHosts": [{"name": "all", "domains": ["*"], "routes": host_routes}]}),
     )
 }

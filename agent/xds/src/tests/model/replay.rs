@@ -224,6 +224,7 @@ async fn real_envoy_rejects_each_mistake_and_reconnects_as_the_fake_does() {
             backend: (index + 1) % 3,
             authorizer: (index + 1) % 2,
             certificate: index % 3,
+            first_tenant: index % 2,
             mistake: Some(mistake),
             ..Version::default()
         };

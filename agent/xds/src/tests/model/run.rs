@@ -36,6 +36,11 @@ impl Run {
         while history.len() < HISTORY_LENGTH {
             history.push(history[history.len() - 1].edited(&mut random));
         }
+        if seed % 5 == 4 {
+            for version in &mut history {
+                version.first_tenant = random.below(3);
+            }
+        }
         let mut random = Random::new(seed);
         let position = random.below(HISTORY_LENGTH);
         let first = history[position].corrected();

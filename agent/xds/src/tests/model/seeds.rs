@@ -12,7 +12,7 @@ use super::fleet::{Fleet, Mistake, Version};
 use super::random::seeds;
 use super::run::{Run, SEEDS_PER_HISTORY};
 use super::serving::Fault;
-use super::world::{Shared, World};
+use super::world::{Event, Shared, World};
 use crate::fake_envoy::proxy::state::Timing;
 
 const TIMING: Timing = Timing {
@@ -123,6 +123,35 @@ fn proxy_that_lags_through_an_undone_listener_change_keeps_the_cluster_of_its_ro
             world.stall(Duration::from_secs(9))
         });
     }
+}
+
+#[test]
+fn proxy_is_sent_nothing_if_only_the_first_tenant_of_its_ports_changes() {
+    let version = |first_tenant| Version {
+        certificate: 1,
+        first_tenant,
+        ..Version::default()
+    };
+    check(version(0), |world| {
+        let start = world.events.len();
+        world.publish(version(1))?;
+        world.catch_up()?;
+        // One replica has its snapshot before the proxy's requests, and one after them.
+        world.reconnect()?;
+        world.publish(version(2))?;
+        world.catch_up()?;
+        world.reconnect()?;
+        world.catch_up()?;
+        world.publish(version(3))?;
+        world.finish()?;
+        for (_, event) in &world.events[start..] {
+            if let Event::Response(response) = event {
+                let is_empty = response.resources.is_empty() && response.removed_resources.is_empty();
+                assert!(is_empty, "{}", world.transcript());
+            }
+        }
+        Ok(())
+    });
 }
 
 #[test]

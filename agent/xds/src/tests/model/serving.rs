@@ -1,20 +1,21 @@
 //! The first invariant: each route that a proxy may serve finds its cluster, its secrets and its own filters.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use envoy_types::pb::envoy::config::listener::v3::Listener;
+use envoy_types::pb::envoy::config::listener::v3::FilterChain;
 use envoy_types::pb::envoy::config::route::v3::RouteConfiguration;
 use envoy_types::pb::envoy::config::route::v3::route::Action;
 use envoy_types::pb::envoy::config::route::v3::route_action::ClusterSpecifier;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_filter::ConfigType;
+use gateway_xds::without_hashes;
 use memchr::memmem::find_iter;
 use prost::Message as _;
 
 use crate::fake_envoy::proxy::resource::{Kind, Received};
 use crate::fake_envoy::proxy::state::Proxy;
-use crate::protocol::filter_chain::manager_with_rds;
+use crate::protocol::filter_chain::{encoded_chains, manager_with_rds};
 use crate::protocol::references::mentioned;
 
 /// A broken invariant.
@@ -58,9 +59,17 @@ pub(super) struct ServingCheck {
 impl ServingCheck {
     /// `is_overdue` says whether the server has stopped waiting for a cluster.
     pub(super) fn check(&mut self, proxy: &Proxy, is_overdue: &dyn Fn(&str) -> bool) -> Result<(), Fault> {
+        // Every version has the HTTP port, so nothing justifies a second name for it.
+        let mut http_names = BTreeSet::new();
         for listener in proxy.listeners.serving() {
             check_secrets(proxy, listener)?;
             let manager = read(&mut self.managers, listener, read_manager);
+            if listener.name.ends_with("/http") {
+                http_names.extend([&*listener.name, without_hashes(&manager.route_config)].map(str::to_owned));
+            }
+            if http_names.len() > 1 {
+                return fault("a port drains for its name", format!("{http_names:?}"));
+            }
             let Some(route_config) = proxy.accepted(Kind::Route, &manager.route_config) else {
                 return fault("a listener lacks its routes", manager.route_config.clone());
             };
@@ -131,7 +140,8 @@ fn read<T>(memo: &mut Memo<T>, resource: &Arc<Received>, reader: fn(&[u8]) -> T)
 }
 
 fn read_manager(listener: &[u8]) -> Manager {
-    let (manager, route_config) = manager_with_rds(&Listener::decode(listener).unwrap().filter_chains[0]).unwrap();
+    let chain = FilterChain::decode(encoded_chains(listener).next().unwrap()).unwrap();
+    let (manager, route_config) = manager_with_rds(&chain).unwrap();
     let mut filters = BTreeMap::new();
     for (place, filter) in manager.http_filters.into_iter().enumerate() {
         let content = match filter.config_type.unwrap() {
