@@ -4,7 +4,8 @@
 //! for filters, so that any next version fits beside the one that serves.
 //!
 //! A slot takes 1.5 KiB of its listener, and a subscription in each proxy. A port can have thousands of tenants, so their
-//! blocks have no room until they have a filter. The number of slots never depends on another filter chain.
+//! blocks have no room until they have a filter. The number of slots never depends on another filter chain. So a tenant
+//! with wildcard routes always has room for the check of malformed hosts, which the protection of a neighbor turns on.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -16,7 +17,7 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64, xxh3_64_with_seed};
 
 use super::kinds::{self, config_of, message_name, packed_config, place_and_reach, recomputes_route};
 use super::parts::{SplitFilter, SplitPart};
-use super::routes::{FilteredRoute, RouteConfigs, configs_for, filtered_routes};
+use super::routes::{FilteredRoute, RouteConfigs, configs_for, filtered_routes, has_wildcard_routes};
 use super::{basic_auth, jwt, local_rate_limit};
 use crate::filter_hash::without_hashes;
 use crate::http_filters::health_check;
@@ -107,7 +108,7 @@ pub(super) fn layout(manager: &ManagerFilters, usage: ManagerUse, route_config: 
 
     let mut plan = SlotPlan::default();
     let mut blocks: Vec<(Range<usize>, HttpFilter)> = Vec::new();
-    let mut members = Vec::new();
+    let mut members: Vec<(&HttpFilter, Placement<'_>)> = Vec::new();
     let mut may_be_recomputed = false;
     for (position, filter) in manager.filters.iter().enumerate() {
         let recomputes_route = recomputes_route(filter);
@@ -122,12 +123,23 @@ pub(super) fn layout(manager: &ManagerFilters, usage: ManagerUse, route_config: 
         if is_fixed(filter) {
             let previous = blocks.last();
             let mut room = least_room(previous.map(|(_, fixed)| fixed), filter);
+            let mut reserved = 0;
             if usage.is_tenant {
-                room = if members.is_empty() { 0 } else { TENANT_ROOM };
+                let is_host_check =
+                    |(member, _): &(&HttpFilter, Placement<'_>)| member.name == misdirected::MALFORMED_HOST_FILTER;
+                room = if members.iter().all(is_host_check) {
+                    0
+                } else {
+                    TENANT_ROOM
+                };
+                let is_last_block = position + 1 == manager.filters.len();
+                if is_last_block && !members.iter().any(is_host_check) && has_wildcard_routes(route_config) {
+                    reserved = 1;
+                }
             }
             let first_slot = previous.map_or(0, |(slots, _)| slots.end);
             blocks.push((
-                add_block(&mut plan, std::mem::take(&mut members), first_slot, room),
+                add_block(&mut plan, std::mem::take(&mut members), first_slot, room, reserved),
                 filter.clone(),
             ));
         } else if !filter.disabled || configured.contains(filter.name.as_str()) {
@@ -199,15 +211,16 @@ impl<'r> Placement<'r> {
     }
 }
 
-/// Adds the `members` of one block to `plan`, and returns the block's slots.
+/// Adds the `members` of one block to `plan`, and returns the block's slots. `reserved` more filters fit beside them.
 fn add_block(
     plan: &mut SlotPlan,
     members: Vec<(&HttpFilter, Placement<'_>)>,
     first_slot: usize,
     mut room: usize,
+    reserved: usize,
 ) -> Range<usize> {
     let mut shared = BTreeSet::new();
-    let mut required = 0;
+    let mut required = reserved;
     for (_, placement) in &members {
         required += match placement {
             Placement::Whole | Placement::Jwt(_) => 1,

@@ -7,9 +7,10 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::http_filters::kind::enabling_config;
 use crate::message::decode::{contents, fields};
 use crate::message::encode::{encode, put_field, put_message};
-use crate::table::route_configuration::route_name;
+use crate::table::route_configuration::{hosts, route_name};
 use crate::table::slot_plan::{FilterReach, PartKey, SlotPlan};
 use crate::table::virtual_hosts::{ROUTES, VIRTUAL_HOSTS};
+use crate::telemetry::request_log::MISDIRECTED_ROUTE;
 
 /// The field numbers of `typed_per_filter_config` in a route configuration and in a route.
 const CONFIG_FILTERS: u32 = 16;
@@ -57,6 +58,14 @@ pub(super) fn filtered_routes(route_config: &[u8]) -> Vec<FilteredRoute<'_>> {
         routes.extend(FilteredRoute::read(route))
     });
     routes
+}
+
+/// Whether `route_config` has a wildcard host, other than one that refuses the names of other listeners.
+pub(super) fn has_wildcard_routes(route_config: &[u8]) -> bool {
+    hosts(route_config).any(|host| {
+        let is_wildcard = host.domains().any(|domain| domain.starts_with('*'));
+        is_wildcard && host.route_names().any(|name| name != MISDIRECTED_ROUTE)
+    })
 }
 
 pub(super) fn configs_for<'r>(filter: &str, routes: &[FilteredRoute<'r>]) -> RouteConfigs<'r> {

@@ -29,7 +29,7 @@ use crate::message::values::{extension, hundredths};
 use crate::telemetry::request_log::MISDIRECTED_ROUTE;
 
 pub(crate) const FILTER: &str = "envoy.filters.http.misdirected";
-const MALFORMED_HOST_FILTER: &str = "envoy.filters.http.malformed_host";
+pub(crate) const MALFORMED_HOST_FILTER: &str = "envoy.filters.http.malformed_host";
 
 /// The hostnames of the TLS listeners on one port.
 pub(crate) type TlsHostnames = BTreeSet<String>;

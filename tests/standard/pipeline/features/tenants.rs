@@ -221,6 +221,40 @@ fn tenant_has_the_slots_that_its_own_filters_need_beside_any_number_of_others() 
 }
 
 #[test]
+fn tenant_with_a_wildcard_route_does_not_drain_when_a_neighbor_makes_it_check_hosts() {
+    let checks_hosts = |fleet: &Pipeline| {
+        let wire = wire(fleet);
+        let routes = wire.of(Route).by_usual_name("infra/edge/shop/b/web").next().unwrap();
+        let filters = wire.slot_plan(&routes.name).unwrap().filters();
+        filters.iter().any(|filter| filter.name.ends_with("malformed_host"))
+    };
+    let wildcard = tenant("b", HTTPS)
+        .replace("hostname: b.org", "hostname: '*.b.org'")
+        .replace("hostnames: [b.org], ", "");
+    let protection = policy(
+        "SecurityPolicy",
+        "HTTPRoute",
+        "c",
+        "authorization: {defaultAction: Deny}",
+    );
+    let two_filters = "cors: {allowOrigins: ['https://one.org']}, authorization: {defaultAction: Deny}";
+    for (own_policy, neighbor) in [
+        (String::new(), format!("{}\n---\n{protection}", tenant("c", HTTPS))),
+        (
+            policy("SecurityPolicy", "HTTPRoute", "b", two_filters),
+            tenant("c", PASSTHROUGH),
+        ),
+    ] {
+        let mut fleet = fleet(WITH_SLOTS);
+        fleet.write("b.yaml", &[&wildcard, &own_policy]);
+        assert!(!checks_hosts(&fleet));
+        assert_eq!(drained_by(&mut fleet, "c.yaml", &[&neighbor]), [""; 0]);
+        assert!(checks_hosts(&fleet));
+        assert_eq!(drained_by(&mut fleet, "c.yaml", &[]), ["c"]);
+    }
+}
+
+#[test]
 fn tenant_has_all_slots_if_the_flag_is_enabled() {
     let mut fleet = fleet("runtimeFlags: {enabled: [FilterSlots]}");
     fleet.write("b.yaml", &[&tenant("b", HTTPS)]);
