@@ -457,6 +457,29 @@ impl RunningAgent<'_> {
         parse_response(&response.into_inner().timeline)
     }
 
+    /// Gets the totals of the last `period` for all Gateways and Routes, or for their backends. `None` if the agent keeps
+    /// no history.
+    ///
+    /// # Errors
+    /// When the agent is unreachable, times out, or refuses.
+    pub fn totals(&self, period: Duration, by: RowKind) -> Result<Option<Timeline>, Failure> {
+        let request = TimelineRequest {
+            target: None,
+            seconds: period.as_secs(),
+            by: by.name().to_owned(),
+            steps: 0,
+        };
+        let response = self.call_inspect(|mut client| async move {
+            match client.timeline(request).await {
+                Err(status) if matches!(status.code(), Code::Unimplemented | Code::FailedPrecondition) => Ok(None),
+                result => result.map(Some),
+            }
+        })?;
+        response
+            .map(|response| parse_response(&response.into_inner().timeline))
+            .transpose()
+    }
+
     /// Compares the traffic of objects after their change with the traffic before it. It updates `request` for the next
     /// query of the same observation.
     ///

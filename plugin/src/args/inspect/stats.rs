@@ -32,6 +32,9 @@ Examples:
 No metrics system is needed. A measurement reads Envoy's own statistics. --since and --by read the agent's history of
 the last hour. --by path reads the access logs, which in a cluster requires the RBAC permission to read the logs of the
 proxy pods.
+
+If more than 1,000 Routes have traffic, the command shows the last minute of the history instead of measuring, unless
+you set an object, --for or --watch.
 ")]
 pub struct Stats {
     /// NAME or TYPE/NAME of a Gateway or Route [default: all that you can read]
@@ -42,9 +45,9 @@ pub struct Stats {
     #[command(flatten)]
     pub scope: ScopeFlags,
 
-    /// How long to measure, such as 10s or 1m
-    #[arg(long = "for", value_name = "DURATION", default_value = "5s", value_parser = duration::from_flag)]
-    pub period: Duration,
+    /// How long to measure, such as 10s or 1m [default: 5s]
+    #[arg(long = "for", value_name = "DURATION", value_parser = duration::from_flag)]
+    pub period: Option<Duration>,
 
     /// Show this much of the past instead of measuring, such as 30m [default: 5m with --by, but all recent log lines
     /// with --by path]

@@ -8,7 +8,7 @@ use gateway_evidence::history::HISTORY_SECONDS;
 use gateway_findings::report::ReportedObject;
 use gateway_findings::words::age;
 use gateway_inspect::access_log::{AccessLogReader, LogSelection, by_path};
-use gateway_inspect::timeline::RowKind;
+use gateway_inspect::timeline::{RowKind, Timeline};
 use gateway_inspect::traffic::{Sample, Traffic};
 use gateway_inspect::trends::{self, Trends};
 use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
@@ -46,6 +46,14 @@ const POINTS: u32 = 12;
 /// The default for `--since` with `--by`.
 const DEFAULT_HISTORY: Duration = Duration::from_mins(5);
 
+/// The default for `--for`.
+const DEFAULT_PERIOD: Duration = Duration::from_secs(5);
+
+/// If more than this many Routes had traffic in that period, its history replaces a measurement. Envoy applies no
+/// configuration while it reads their statistics.
+const MOST_MEASURED_ROUTES: usize = 1_000;
+const RECENT_HISTORY: Duration = Duration::from_mins(1);
+
 /// The figures of one period.
 struct Figures {
     traffic: Traffic,
@@ -75,10 +83,10 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
     let Stats {
         object,
         scope,
-        period: _,
+        period,
         since,
         by,
-        watch: _,
+        watch: is_watching,
         agent,
         output: _,
     } = args;
@@ -104,6 +112,10 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
     }
 
     let Some(bundle) = client.bundle() else {
+        let may_use_history = target.is_none() && period.is_none() && !is_watching;
+        if may_use_history && let Some(figures) = read_many_routes(args, &client, &filter)? {
+            return print(&figures, args, false, printer);
+        }
         return measure(args, &client, target.as_ref(), &filter, printer);
     };
 
@@ -168,8 +180,7 @@ fn read_history(
     for kind in kinds {
         let mut timeline = client.agent()?.timeline(target, period, kind, POINTS)?;
         if args.by.is_none() && kind == RowKind::Backend {
-            // These rows stand for requests that reached no backend, which the Route's own row includes.
-            timeline.rows.retain(|row| !row.object.kind.ends_with("Route"));
+            keep_backends(&mut timeline);
         }
         trends.add_timeline(&timeline);
         timelines.push(timeline);
@@ -192,6 +203,48 @@ fn read_history(
         ));
     }
     Ok(figures)
+}
+
+/// Removes the rows for requests that reached no backend, which the Route's own row includes.
+fn keep_backends(timeline: &mut Timeline) {
+    timeline.rows.retain(|row| !row.object.kind.ends_with("Route"));
+}
+
+/// The recent history of all objects, if it [replaces a measurement](replaces_measurement).
+fn read_many_routes(
+    args: &Stats,
+    client: &QueryClient<'_>,
+    filter: &FlowFilter<'_>,
+) -> Result<Option<Figures>, Failure> {
+    let agent = client.agent()?;
+    let Some(routes) = agent
+        .totals(RECENT_HISTORY, RowKind::Route)?
+        .filter(replaces_measurement)
+    else {
+        return Ok(None);
+    };
+    let Some(mut backends) = agent.totals(RECENT_HISTORY, RowKind::Backend)? else {
+        return Ok(None);
+    };
+    keep_backends(&mut backends);
+
+    let mut traffic = trends::totals(&[routes, backends]);
+    traffic.add_states(&VerdictCache::new(args, None).query()?);
+    retain_flows(&mut traffic, |object| filter.matches(object));
+    let note = "many Routes have traffic, so these figures are from the history, which has no UDP traffic and no \
+                requests in flight; use --for 5s to measure";
+    Ok(Some(Figures {
+        note: Some(note.to_owned()),
+        ..Figures::new(traffic, Trends::default())
+    }))
+}
+
+/// Whether `totals` has many Routes, and all their requests.
+fn replaces_measurement(totals: &Timeline) -> bool {
+    let routes = totals.rows.iter().filter(|row| row.object.kind.ends_with("Route"));
+    let is_complete =
+        totals.gaps.is_empty() && totals.omitted_rows == 0 && totals.counted_from() >= totals.complete_since;
+    is_complete && routes.count() > MOST_MEASURED_ROUTES
 }
 
 /// Log lines have no labels, and a path is no object.
@@ -253,10 +306,11 @@ fn measure(
     filter: &FlowFilter<'_>,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let mut window = SampleWindow::new(args.period);
+    let period = args.period.unwrap_or(DEFAULT_PERIOD);
+    let mut window = SampleWindow::new(period);
     let mut verdicts = VerdictCache::new(args, target);
     if !args.watch && printer.style.table_width.is_some() {
-        printer.note(&format!("measuring for {} s …", args.period.as_secs().max(1)));
+        printer.note(&format!("measuring for {} s …", period.as_secs().max(1)));
     }
 
     let mut exit = None;
@@ -574,7 +628,44 @@ fn print_table(text: &str, printer: &mut Printer<'_>) -> Result<(), Failure> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
+
+    fn totals(routes: usize) -> Timeline {
+        let counts = json!({"requests": 1, "failures": 0, "unserved": 0, "estimated": false});
+        let object = json!({"kind": "HTTPRoute", "namespace": "shop", "name": "cart"});
+        let document = json!({
+            "apiVersion": "", "kind": "Timeline", "by": "route", "seconds": 60, "stepSeconds": 60,
+            "from": "2026-01-31T11:59:01Z", "completeSince": "2026-01-31T11:00:00Z", "to": "2026-01-31T12:00:00Z",
+            "omittedRows": 0, "omittedEvents": 0, "omittedIncidents": 0, "total": {"totals": counts},
+            "rows": vec![json!({"object": object, "unit": "requests", "totals": counts}); routes],
+        });
+        serde_json::from_value(document).unwrap()
+    }
+
+    #[test]
+    fn history_replaces_a_measurement_only_if_it_has_many_routes_and_is_complete() {
+        assert!(!replaces_measurement(&totals(MOST_MEASURED_ROUTES)));
+        let many = totals(MOST_MEASURED_ROUTES + 1);
+        assert!(replaces_measurement(&many));
+
+        let without_replica = Timeline {
+            gaps: vec!["agent replica b did not respond".to_owned()],
+            ..many.clone()
+        };
+        let from_older_agent = Timeline {
+            omitted_rows: 1,
+            ..many.clone()
+        };
+        let after_loss = Timeline {
+            complete_since: many.to,
+            ..many
+        };
+        for incomplete in [without_replica, from_older_agent, after_loss] {
+            assert!(!replaces_measurement(&incomplete));
+        }
+    }
 
     #[test]
     fn window_with_many_series_covers_its_period_with_fewer_samples() {

@@ -74,6 +74,8 @@ pub(super) enum Detail {
     Everything,
     /// Its latencies stay empty. They take most of the time.
     WithoutLatencies,
+    /// Everything if it begins at this second or later. An earlier one is left out.
+    From(u64),
 }
 
 /// Intervals that don't overlap, the oldest first.
@@ -174,10 +176,15 @@ impl PackedIntervals {
         let mut reader = Reader(&self.bytes);
         let mut intervals = Vec::new();
         let mut previous = 0;
-        while let Some((start, seconds)) = reader.span(previous)
-            && let Some(counts) = reader.counts(outcomes, detail)
-        {
-            intervals.push(Interval { start, seconds, counts });
+        while let Some((start, seconds)) = reader.span(previous) {
+            let is_wanted = !matches!(detail, Detail::From(first) if start < first);
+            let detail = if is_wanted { detail } else { Detail::WithoutLatencies };
+            let Some(counts) = reader.counts(outcomes, detail) else {
+                break;
+            };
+            if is_wanted {
+                intervals.push(Interval { start, seconds, counts });
+            }
             previous = start;
         }
         intervals
@@ -367,7 +374,7 @@ impl Reader<'_> {
         };
         loop {
             let entry = self.number()?;
-            if detail == Detail::Everything {
+            if detail != Detail::WithoutLatencies {
                 latencies.buckets.insert(bucket, (entry >> 2).saturating_mul(unit));
             }
             let distance = match entry & 3 {

@@ -296,10 +296,17 @@ impl RuleHistory {
 
     /// Unpacks the series of each endpoint. Together they have every request once.
     pub fn series(&self) -> Vec<EndpointSeries> {
+        self.series_since(0)
+    }
+
+    /// The same with the intervals that end after the second `from`, and those of up to five minutes before.
+    #[doc(hidden)]
+    pub fn series_since(&self, from: u64) -> Vec<EndpointSeries> {
+        let detail = Detail::From(round_down(from, LONG));
         let unpack = |series: &PackedSeries| EndpointSeries {
             backend: series.backend.as_deref().cloned(),
             endpoint: series.endpoint.to_string(),
-            intervals: series.intervals.unpack(&self.outcomes),
+            intervals: series.intervals.unpack_with(&self.outcomes, detail),
         };
         self.series.iter().map(unpack).collect()
     }
@@ -313,6 +320,12 @@ impl RuleHistory {
     #[doc(hidden)]
     pub fn intervals_without_latencies(&self) -> Vec<Interval> {
         self.intervals_with(Detail::WithoutLatencies)
+    }
+
+    /// The intervals of the whole rule that end after the second `from`, and those of up to five minutes before.
+    #[doc(hidden)]
+    pub fn intervals_since(&self, from: u64) -> Vec<Interval> {
+        self.intervals_with(Detail::From(round_down(from, LONG)))
     }
 
     fn intervals_with(&self, detail: Detail) -> Vec<Interval> {

@@ -58,6 +58,14 @@ fn total(history: &RuleHistory) -> u64 {
     assert_eq!(history.intervals_without_latencies(), without_latencies);
     let series = history.series();
     assert_eq!(sum(series.iter().flat_map(|series| &series.intervals)), of_rule);
+
+    let from = (history.last_request().unwrap_or(0) / 1000).saturating_sub(400);
+    let recent = |intervals: &[Interval]| sum(intervals.iter().filter(|interval| interval.end() > from));
+    assert_eq!(recent(&history.intervals_since(from)), recent(&history.intervals()));
+    for (part, whole) in history.series_since(from).iter().zip(&series) {
+        assert_eq!(recent(&part.intervals), recent(&whole.intervals));
+        assert!(part.intervals.iter().all(|interval| interval.start + 300 > from));
+    }
     of_rule.total().estimated
 }
 

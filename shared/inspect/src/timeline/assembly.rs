@@ -72,12 +72,13 @@ impl RowKey {
 }
 
 /// The series of `source` that rows of this kind are made of. A whole rule has shorter intervals than its endpoints.
-fn series_for_rows(scope: &TimelineScope, source: &TrafficSource<'_>, by: RowKind) -> Vec<EndpointSeries> {
+/// They lack most intervals that end before the second `from`.
+fn series_for_rows(scope: &TimelineScope, source: &TrafficSource<'_>, by: RowKind, from: u64) -> Vec<EndpointSeries> {
     if by != RowKind::Route || scope.is_of_backends() {
-        return scope.series_of(source);
+        return scope.series_since(source, from);
     }
     vec![EndpointSeries {
-        intervals: source.history.intervals(),
+        intervals: source.history.intervals_since(from),
         ..EndpointSeries::default()
     }]
 }
@@ -98,7 +99,7 @@ impl Overview {
         let mut total = IntervalsByTime::new();
         let mut rows: BTreeMap<RowKey, TrafficCounts> = BTreeMap::new();
         for source in sources {
-            for series in series_for_rows(scope, source, by) {
+            for series in series_for_rows(scope, source, by, from) {
                 let Some(key) = RowKey::of(by, source, &series) else {
                     continue;
                 };
@@ -259,12 +260,15 @@ fn assemble(
     let grid = StepGrid::new(from, known_from, now, max_steps);
 
     let row_limit = match extent {
-        Extent::WorstRowsAndIncidents => MAX_CELLS / max_steps.max(CELLS_OF_TOTALS),
-        Extent::AllRows => u64::MAX,
+        Extent::WorstRowsAndIncidents if max_steps > 0 || by == RowKind::Endpoint => {
+            MAX_CELLS / max_steps.max(CELLS_OF_TOTALS)
+        }
+        // The totals of all Routes or backends are no larger than their status.
+        Extent::WorstRowsAndIncidents | Extent::AllRows => u64::MAX,
     };
     let shown = overview.worst_rows(usize::try_from(row_limit).unwrap_or(usize::MAX));
     let (mut series_by_row, shown_sources) = if max_steps > 0 {
-        series_of_rows(scope, &sources, by, &shown)
+        series_of_rows(scope, &sources, by, wanted_from, &shown)
     } else {
         Default::default()
     };
@@ -288,8 +292,8 @@ fn assemble(
 
     let mut rows = Vec::new();
     for (key, counts) in &shown {
-        let of_hour = series_by_row.remove(*key).unwrap_or_default();
-        let mut intervals = sum_by_time(of_hour.into_iter().filter(|interval| interval.end() > wanted_from));
+        let recent = series_by_row.remove(*key).unwrap_or_default();
+        let mut intervals = sum_by_time(recent.into_iter().filter(|interval| interval.end() > wanted_from));
         if let Some(routed) = overview.routed.get(*key) {
             intervals = ports::with_outcomes(&intervals, routed);
         }
@@ -332,11 +336,12 @@ fn assemble(
     })
 }
 
-/// The whole hour of each of `rows`, and the sources that have a part in them.
+/// The intervals of each of `rows` since `from` or a little earlier, and the sources that have a part in them.
 fn series_of_rows<'h>(
     scope: &TimelineScope,
     sources: &[TrafficSource<'h>],
     by: RowKind,
+    from: u64,
     rows: &[(&RowKey, &TrafficCounts)],
 ) -> (BTreeMap<RowKey, Vec<Interval>>, BTreeSet<&'h RuleId>) {
     let mut by_row = BTreeMap::new();
@@ -346,7 +351,7 @@ fn series_of_rows<'h>(
 
     let mut shown = BTreeSet::new();
     for source in sources {
-        for series in series_for_rows(scope, source, by) {
+        for series in series_for_rows(scope, source, by, from) {
             if let Some(row) = RowKey::of(by, source, &series).and_then(|key| by_row.get_mut(&key)) {
                 row.extend(series.intervals);
                 shown.insert(source.id);

@@ -302,7 +302,12 @@ impl TimelineScope {
 
     /// The series of the endpoints of `source` that it has.
     pub(super) fn series_of(&self, source: &TrafficSource<'_>) -> Vec<EndpointSeries> {
-        let mut series = source.history.series();
+        self.series_since(source, 0)
+    }
+
+    /// The same, without most intervals that end before the second `from`.
+    pub(super) fn series_since(&self, source: &TrafficSource<'_>, from: u64) -> Vec<EndpointSeries> {
+        let mut series = source.history.series_since(from);
         if !self.backends.is_empty() {
             series.retain(|one| {
                 one.backend

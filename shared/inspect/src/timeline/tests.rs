@@ -350,6 +350,12 @@ fn timeline_of_thousands_of_routes_is_bounded_and_keeps_the_failing_one() {
     assert_eq!((timeline.rows.len(), timeline.omitted_rows), (200, 4_801));
     assert_eq!(timeline.rows[0].object.name, "cart");
     assert_eq!(timeline.total.totals.requests, 15_002);
+
+    let without_steps = TimelineQuery { steps: 0, ..query };
+    let totals = scene.with_scope("gateway/edge", |context, scope| {
+        super::timeline(context, scope, &history, Vec::new(), without_steps).unwrap()
+    });
+    assert_eq!((totals.rows.len(), totals.omitted_rows), (5_001, 0));
 }
 
 #[test]
