@@ -34,7 +34,9 @@ def _merged(name: str, version: int) -> list[Json]:
 
 def _policy_of_all_gateways(_size: int, version: int) -> list[Json]:
     selector = {"group": GATEWAY_API, "kind": "Gateway", "matchLabels": {"tier": "edge"}}
-    return [build.manifest("BackendTrafficPolicy", "all", spec={"targetSelectors": [selector], **build.timeout(version)})]
+    return [
+        build.manifest("BackendTrafficPolicy", "all", spec={"targetSelectors": [selector], **build.timeout(version)})
+    ]
 
 
 def _labeled_gateway(name: str, version: int) -> list[Json]:

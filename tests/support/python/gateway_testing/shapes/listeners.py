@@ -144,7 +144,9 @@ SHAPES = [
         lambda _size, version: _client_validation("all", version, build.reference("Gateway", build.GATEWAY)),
     ),
     Shape("granted-certificates", _granted_certificate),
-    Shape("names-of-one-certificate", lambda name, version: [build.web_route(name, version)], _certificate_of_all_names),
+    Shape(
+        "names-of-one-certificate", lambda name, version: [build.web_route(name, version)], _certificate_of_all_names
+    ),
     Shape("selected-listener-sets", _selected_set, _gateway_that_selects_sets),
     Shape("https-redirects", _redirecting_set),
     Shape("tcp-ports", lambda name, version: _own_port(name, version, "TCP")),

@@ -113,7 +113,11 @@ SHAPES = [
         lambda name, _version: _basic_auth(name, "users"),
         lambda _size, version: [_users("users", version)],
     ),
-    Shape("secrets-of-one-policy", lambda name, version: [build.secret(name, {name: f"{name}-{version}"})], _policy_of_all_keys),
+    Shape(
+        "secrets-of-one-policy",
+        lambda name, version: [build.secret(name, {name: f"{name}-{version}"})],
+        _policy_of_all_keys,
+    ),
     Shape("protected-paths", _protected_path),
     Shape("jwt-providers", _jwt),
     Shape("clients-of-one-oidc-provider", _oidc_client, _oidc_provider),
