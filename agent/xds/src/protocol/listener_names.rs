@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use gateway_xds::kept_names::{KeptNames, ProxyListeners, has_version_suffix, version_suffix};
+use gateway_xds::kept_names::{KeptNames, ProxyListeners, version_suffix};
 use gateway_xds::table::{Resource, ResourceType};
 
 use crate::cache::Snapshot;
@@ -13,8 +13,6 @@ use crate::protocol::proxy::ProxyState;
 pub(super) struct ListenerNames {
     /// The versions of the listeners that the proxy has connected with.
     reported: HashMap<String, String>,
-    /// Those of them that don't show their sockets, until they are sent again.
-    unmarked: Vec<String>,
     kept: KeptNames,
     /// What the proxy would get without its names.
     source: Option<Arc<Snapshot>>,
@@ -27,11 +25,6 @@ impl ListenerNames {
 
     pub(super) fn note_reported(&mut self, versions: &HashMap<String, String>) {
         self.reported.clone_from(versions);
-        for (name, version) in versions {
-            if !has_version_suffix(version) {
-                self.unmarked.push(name.clone());
-            }
-        }
     }
 
     /// `snapshot` with the names that the proxy has.
@@ -49,23 +42,6 @@ impl ListenerNames {
     pub(super) fn is_outdated(&self, proxy: &ProxyState) -> bool {
         let source = self.source.as_ref();
         source.is_some_and(|snapshot| self.names_for(proxy, snapshot) != self.kept)
-    }
-
-    /// The listeners to send only for their versions, which then show the next stream their sockets. Envoy ignores a
-    /// listener that it already has.
-    pub(super) fn take_unmarked(&mut self, proxy: &ProxyState) -> Vec<Arc<str>> {
-        let mut names = Vec::new();
-        let Some(wanted) = proxy.wanted(ResourceType::Listener) else {
-            return names;
-        };
-        for name in self.unmarked.drain(..) {
-            if let Some(listener) = wanted.get(&name)
-                && version_suffix(listener).is_some()
-            {
-                names.push(Arc::clone(&listener.name));
-            }
-        }
-        names
     }
 
     fn names_for(&self, proxy: &ProxyState, snapshot: &Snapshot) -> KeptNames {

@@ -45,7 +45,6 @@ impl XdsStream {
         }
         self.follow_startup(now);
         self.follow_metadata(now);
-        self.resend_unmarked_listeners();
 
         // Then the types, each before those that refer to it. A round that sends nothing may still settle names that
         // another type waits for, so it is repeated.
@@ -112,14 +111,6 @@ impl XdsStream {
         }
         if self.metadata.advance(&self.proxy, now) {
             self.serve_published();
-        }
-    }
-
-    fn resend_unmarked_listeners(&mut self) {
-        for name in self.listener_names.take_unmarked(&self.proxy) {
-            if let Some(listeners) = self.proxy.types.get_mut(&ResourceType::Listener) {
-                listeners.resend(name);
-            }
         }
     }
 

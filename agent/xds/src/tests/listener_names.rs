@@ -62,14 +62,13 @@ fn renamed_listener_is_updated_in_place_also_by_another_replica() {
 }
 
 #[test]
-fn listener_of_an_earlier_build_is_sent_once_for_its_version_and_then_keeps_its_name() {
+fn listener_of_an_earlier_build_is_not_sent_again_and_keeps_its_name() {
     let mut proxy = serving();
     for version in proxy.loaded.get_mut(&Listener).unwrap().values_mut() {
         *version = content_version(version).to_owned();
     }
-    assert_eq!(reconnect_to(&mut proxy, &[("a", 443)]), ["listener +a"]);
     assert_eq!(reconnect_to(&mut proxy, &[("a", 443)]), ["listener"]);
-    assert_eq!(reconnect_to(&mut proxy, &[("b", 443)]), ["listener +a"]);
+    assert_eq!(proxy.publish_table(listeners(&[("b", 443)])), ["listener +a"]);
 }
 
 #[test]

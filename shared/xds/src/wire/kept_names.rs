@@ -38,17 +38,10 @@ pub fn version_suffix(listener: &Resource) -> Option<String> {
     Some(format!("{SOCKET_MARK}{socket:x} {}", default_chain_name(listener)))
 }
 
-/// Whether the `version` of a listener has a [`version_suffix`]. Earlier builds sent none.
-pub fn has_version_suffix(version: &str) -> bool {
-    version.contains(SOCKET_MARK)
-}
-
 /// The names that one proxy has for its sockets.
 #[derive(Clone, Debug, Default)]
 pub struct ProxyListeners {
     by_socket: BTreeMap<u64, SocketNames>,
-    /// The name and the hash of each listener whose version doesn't show its socket.
-    unplaced: Vec<(Arc<str>, u64)>,
 }
 
 #[derive(Clone, Debug)]
@@ -72,7 +65,7 @@ impl ProxyListeners {
 
     /// Adds the listener `name`, which the proxy reports in this `version`.
     pub fn add_reported(&mut self, name: &str, version: &str) {
-        // A version that can't be read is that of another control plane, whose listeners are replaced anyway.
+        // A version that can't be read is from another control plane or an earlier build. An upgrade replaces such a proxy.
         let own_part = version.split_once(RENEWAL_MARK).map_or(version, |(before, _)| before);
         if let Some((_, suffix)) = own_part.split_once(SOCKET_MARK)
             && let Some((socket, default_chain)) = suffix.split_once(' ')
@@ -83,29 +76,12 @@ impl ProxyListeners {
                 default_chain: default_chain.to_owned(),
             };
             self.by_socket.insert(socket, names);
-        } else if let Ok(hash) = u64::from_str_radix(own_part, 16) {
-            self.unplaced.push((name.into(), hash));
         }
     }
 
-    /// The proxy's names for the socket of `listener`, which is one of `table`.
-    fn names_for(&self, listener: &Resource, table: &XdsResources) -> Option<SocketNames> {
-        if let Some(names) = self.by_socket.get(&socket(&listener.body)?) {
-            return Some(names.clone());
-        }
-        // A listener of an earlier build is recognized if it differs in nothing but its names.
-        for (name, hash) in &self.unplaced {
-            if table.of(ResourceType::Listener).get(name).is_none()
-                && renamed_listener(listener, name, renamed_routes(listener, name, table).as_ref(), table).version
-                    == *hash
-            {
-                return Some(SocketNames {
-                    listener: Arc::clone(name),
-                    default_chain: name.to_string(),
-                });
-            }
-        }
-        None
+    /// The proxy's names for the socket of `listener`.
+    fn names_for(&self, listener: &Resource) -> Option<&SocketNames> {
+        self.by_socket.get(&socket(&listener.body)?)
     }
 }
 
@@ -133,7 +109,7 @@ impl KeptNames {
         let mut used_by_chains = BTreeSet::new();
         let mut new_listeners = Vec::new();
         for listener in listeners.iter() {
-            let Some(names) = proxy.names_for(listener, table) else {
+            let Some(names) = proxy.names_for(listener) else {
                 new_listeners.push(listener);
                 continue;
             };
@@ -148,12 +124,13 @@ impl KeptNames {
             }
 
             if let Some(routes) = renamed_routes(listener, &names.default_chain, table)
-                && used_by_chains.insert(names.default_chain)
+                && used_by_chains.insert(&names.default_chain)
             {
                 kept.routes.insert(Arc::clone(&listener.name), routes);
             }
             if names.listener != listener.name {
-                kept.listeners.insert(Arc::clone(&listener.name), names.listener);
+                kept.listeners
+                    .insert(Arc::clone(&listener.name), Arc::clone(&names.listener));
             }
         }
 

@@ -111,28 +111,22 @@ fn proxy_gets_the_same_versions_if_only_the_name_of_a_shared_chain_changes() {
         let after = wire(&fleet);
         assert_ne!(after.of(Listener), before.of(Listener));
 
-        // An earlier build sent no suffix.
-        for has_suffix in [true, false] {
-            let mut proxy = ProxyListeners::default();
-            for listener in before.of(Listener).iter() {
-                let mut version = listener.version_info();
-                if has_suffix {
-                    version += &version_suffix(listener).unwrap();
-                }
-                proxy.add_reported(&listener.name, &version);
-            }
-            let kept = KeptNames::new(&after, &proxy);
-            let sent = kept.apply(&after);
-            assert_eq!(sent.of(Listener), before.of(Listener));
-            for routes in sent.of(Route).iter() {
-                assert_eq!(sent.slot_plan(&routes.name), before.slot_plan(&routes.name));
-                assert!(before.of(Route).get(&routes.name).is_some(), "{}", routes.name);
-            }
-            assert_eq!(
-                kept.with_names_of_table("infra/edge/shop/b/web: not infra/edge/shop/b/web2."),
-                "infra/edge/shop/a/web: not infra/edge/shop/b/web2."
-            );
+        let mut proxy = ProxyListeners::default();
+        for listener in before.of(Listener).iter() {
+            let version = listener.version_info() + version_suffix(listener).unwrap().as_str();
+            proxy.add_reported(&listener.name, &version);
         }
+        let kept = KeptNames::new(&after, &proxy);
+        let sent = kept.apply(&after);
+        assert_eq!(sent.of(Listener), before.of(Listener));
+        for routes in sent.of(Route).iter() {
+            assert_eq!(sent.slot_plan(&routes.name), before.slot_plan(&routes.name));
+            assert!(before.of(Route).get(&routes.name).is_some(), "{}", routes.name);
+        }
+        assert_eq!(
+            kept.with_names_of_table("infra/edge/shop/b/web: not infra/edge/shop/b/web2."),
+            "infra/edge/shop/a/web: not infra/edge/shop/b/web2."
+        );
     }
 }
 
