@@ -23,7 +23,13 @@ pub mod xds;
 
 pub use gateway_convert as convert;
 pub use gateway_documents::{archive_headers, similar, yaml};
-pub use gateway_proto as proto;
+
+pub mod proto {
+    pub use gateway_proto::*;
+
+    #[expect(hidden_glob_reexports, reason = "not released")]
+    mod request_log {}
+}
 
 pub use self::api::{config, diagnostic, extension_server, isolation, names, status};
 pub use self::ir::{merge, values};

@@ -12,15 +12,18 @@ mod generated {
     pub mod extension;
     pub mod logs;
     pub mod remote_infra;
+    pub mod request_log;
     pub mod v1;
 }
 
 /// The API of extension servers.
 pub use generated::extension;
-/// The logs that proxies send.
+/// The released types for the logs that proxies send, without the attributes of an entry.
 pub use generated::logs;
 /// The API of a remote infrastructure provider.
 pub use generated::remote_infra;
+/// The request log that proxies send.
+pub use generated::request_log;
 /// Version 1 of the agent's API.
 pub use generated::v1;
 

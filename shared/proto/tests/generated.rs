@@ -6,12 +6,13 @@ use std::path::Path;
 
 const HEADER: &str = "//! Generated from the `.proto` files by `make generate`. Do not edit.\n\n";
 
-/// Each protobuf package, and the module that it becomes.
-const MODULES: [(&str, &str); 4] = [
+/// The output for each protobuf package, and the module that it becomes.
+const MODULES: [(&str, &str); 5] = [
     ("envoygateway.extension", "extension"),
     ("envoygateway.remoteinfra", "remote_infra"),
     ("gateway.agent.v1", "v1"),
     ("opentelemetry.proto.collector.logs.v1", "logs"),
+    ("request_log/opentelemetry.proto.collector.logs.v1", "request_log"),
 ];
 
 /// Writes the messages, the client and the server of each package into `output`.
@@ -40,6 +41,15 @@ fn generate(output: &Path) -> Result<(), Box<dyn Error>> {
         // Equal requests must have equal bytes.
         .btree_map(".envoygateway.remoteinfra")
         .compile_fds(protox::compile(apis, ["."])?)?;
+
+    // It has the package of logs.proto.
+    let own_folder = output.join("request_log");
+    fs::create_dir_all(&own_folder)?;
+    settings()
+        .out_dir(own_folder)
+        .bytes(".opentelemetry")
+        .build_client(false)
+        .compile_fds(protox::compile(["opentelemetry/request_log.proto"], ["."])?)?;
     Ok(())
 }
 

@@ -1,13 +1,14 @@
 //! The OpenTelemetry logs service that proxies send their request log to. It shares the xDS server's port and
 //! authentication.
 
+use std::borrow::Cow;
 use std::time::Instant;
 
 use gateway_agent_xds::authentication::ProxyAuthenticator;
 use gateway_agent_xds::node::NodeIdentity;
 use gateway_agent_xds::request_log::RequestLogReceiver;
-use gateway_proto::logs::logs_service_server::{LogsService, LogsServiceServer};
-use gateway_proto::logs::{AnyValue, ExportLogsServiceRequest, ExportLogsServiceResponse, ResourceLogs};
+use gateway_proto::request_log::logs_service_server::{LogsService, LogsServiceServer};
+use gateway_proto::request_log::{ExportLogsServiceRequest, ExportLogsServiceResponse, LogRecord, ResourceLogs};
 use gateway_xds::request_log::{
     CONNECTION_SAMPLE, ConnectionLine, ERRORS, OTHERS, REQUEST_SAMPLE, RequestLogLine, SAMPLE_ONE_IN,
 };
@@ -43,12 +44,7 @@ impl RequestLogReceiver for RequestLog {
     }
 }
 
-/// The string in `value`; `None` if it isn't UTF-8.
-fn string_value(value: Option<&AnyValue>) -> Option<&str> {
-    std::str::from_utf8(&value?.string_value).ok()
-}
-
-/// The resource attribute `key` of a batch; empty if it has none.
+/// The resource attribute `key` of a batch; empty if it has none in UTF-8.
 fn attribute<'b>(batch: &'b ResourceLogs, key: &str) -> &'b str {
     let Some(resource) = &batch.resource else {
         return "";
@@ -56,7 +52,11 @@ fn attribute<'b>(batch: &'b ResourceLogs, key: &str) -> &'b str {
     let Some(attribute) = resource.attributes.iter().find(|attribute| attribute.key == key) else {
         return "";
     };
-    string_value(attribute.value.as_ref()).unwrap_or_default()
+    let value = attribute
+        .value
+        .as_ref()
+        .and_then(|value| std::str::from_utf8(&value.string_value).ok());
+    value.unwrap_or_default()
 }
 
 /// The format of a log's entries.
@@ -142,12 +142,31 @@ fn entry_count(batch: &ResourceLogs) -> usize {
     batch.scope_logs.iter().map(|scope| scope.log_records.len()).sum()
 }
 
-/// The entries of a batch of `log`, each with its start in nanoseconds.
-fn parse_entries(batch: &ResourceLogs, log: KnownLog) -> Vec<(u64, LogEntry<'_>)> {
-    let mut entries = Vec::new();
+/// The line in the attribute or the body of `record`. A client's header can put any byte into it.
+fn line_of(record: &LogRecord) -> Option<Cow<'_, str>> {
+    let value = match record.attributes.first() {
+        Some(attribute) => attribute.value.as_ref()?,
+        None => record.body.as_ref()?,
+    };
+    Some(String::from_utf8_lossy(&value.string_value))
+}
+
+/// The lines of a batch, each with its start in nanoseconds. `None` if an entry has none, because its Envoy is too old
+/// to know custom tags.
+fn lines_of(batch: &ResourceLogs) -> Option<Vec<(u64, Cow<'_, str>)>> {
+    let mut lines = Vec::new();
     for record in batch.scope_logs.iter().flat_map(|scope| &scope.log_records) {
-        if let Some(entry) = string_value(record.body.as_ref()).and_then(|text| log.parse(text)) {
-            entries.push((record.time_unix_nano, entry));
+        lines.push((record.time_unix_nano, line_of(record)?));
+    }
+    Some(lines)
+}
+
+/// The entries in the `lines` of `log`.
+fn parse_entries<'l>(lines: &'l [(u64, Cow<'_, str>)], log: KnownLog) -> Vec<(u64, LogEntry<'l>)> {
+    let mut entries = Vec::with_capacity(lines.len());
+    for (start, line) in lines {
+        if let Some(entry) = log.parse(line) {
+            entries.push((*start, entry));
         }
     }
     entries
@@ -180,7 +199,10 @@ impl LogsService for RequestLogService {
                     "the agent gets more log entries than it can count",
                 ));
             }
-            self.log.record(&node, &parse_entries(batch, log), log.weight, now);
+            match lines_of(batch) {
+                Some(lines) => self.log.record(&node, &parse_entries(&lines, log), log.weight, now),
+                None => self.log.record_loss(&node.ir_key, now),
+            }
             budget.charge(now, now.elapsed());
         }
         Ok(Response::new(ExportLogsServiceResponse {}))
@@ -189,9 +211,66 @@ impl LogsService for RequestLogService {
 
 #[cfg(test)]
 mod tests {
+    use gateway_proto::request_log::{AnyValue, KeyValue, ScopeLogs};
     use gateway_xds::request_log::{COMPLETE_CONNECTIONS, COMPLETE_REQUESTS};
 
     use super::*;
+
+    fn value(line: &'static [u8]) -> AnyValue {
+        AnyValue {
+            string_value: line.into(),
+        }
+    }
+
+    fn in_attribute(line: &'static [u8]) -> LogRecord {
+        let attribute = KeyValue {
+            key: "line".into(),
+            value: Some(value(line)),
+        };
+        LogRecord {
+            attributes: vec![attribute],
+            ..LogRecord::default()
+        }
+    }
+
+    /// The status of each request in a batch of `records`; `None` if the batch is lost.
+    fn statuses(records: Vec<LogRecord>) -> Option<Vec<u16>> {
+        let batch = ResourceLogs {
+            resource: None,
+            scope_logs: vec![ScopeLogs { log_records: records }],
+        };
+        let lines = lines_of(&batch)?;
+        let mut statuses = Vec::new();
+        for (_, entry) in parse_entries(&lines, KnownLog::named(COMPLETE_REQUESTS.name).unwrap()) {
+            if let LogEntry::Request(line) = entry {
+                statuses.push(line.status);
+            }
+        }
+        Some(statuses)
+    }
+
+    #[test]
+    fn a_batch_is_counted_with_lines_in_attributes_and_in_the_bodies_of_an_earlier_listener() {
+        let in_body = LogRecord {
+            body: Some(value(
+                b"0 - - - 1 0 - 80 c 10.0.0.9 0 0 -- - - - 404 NR 1 - - - route_not_found -",
+            )),
+            ..LogRecord::default()
+        };
+        let served = in_attribute(b"0 0 0 1 1 0 h 80 c 10.0.0.9 1 0     200 - 1 r c h via_upstream ");
+        assert_eq!(statuses(vec![in_body, served]), Some(vec![404, 200]));
+    }
+
+    #[test]
+    fn a_request_is_counted_although_its_header_is_not_utf_8() {
+        let record = in_attribute(b"0 0 0 1 1 0 h 80 c 10.0.0.9 1 0    \xff 500 - 1 r c h via_upstream ");
+        assert_eq!(statuses(vec![record]), Some(vec![500]));
+    }
+
+    #[test]
+    fn a_batch_without_lines_is_lost() {
+        assert_eq!(statuses(vec![LogRecord::default()]), None);
+    }
 
     #[test]
     fn a_log_has_the_weight_of_its_name_and_the_rate_limited_logs_of_an_earlier_build_have_none() {

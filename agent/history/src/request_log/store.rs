@@ -81,7 +81,9 @@ pub fn log_gap(requests: &RecentRequests) -> Option<String> {
         .values()
         .any(|rule| rule.sampling > 1 || rule.error_sampling > 1);
     is_incomplete.then(|| {
-        "the request log is incomplete, so failures may be missing: an agent replica is overloaded or of an earlier release".to_owned()
+        "the request log is incomplete, so failures may be missing: an agent replica is overloaded or of an earlier \
+         release, or Envoy is older than 1.39"
+            .to_owned()
     })
 }
 

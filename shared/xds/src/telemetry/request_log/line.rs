@@ -179,7 +179,7 @@ pub struct ConnectionLine<'l> {
     pub downstream_reason: &'l str,
 }
 
-/// The first `number` fields of `text`; the last one has the rest.
+/// The first `number` fields of `text`; the last one has the rest. Envoy writes a missing one as `-` or as nothing.
 fn fields(text: &str, number: usize) -> impl Iterator<Item = &str> {
     text.splitn(number, ' ')
         .map(|field| if field == "-" { "" } else { field })
@@ -370,6 +370,14 @@ mod tests {
         assert_eq!(RequestLogLine::parse_timed(&named).unwrap().endpoint_name, "a.test");
         let unnamed = named.replace("a.test", "10.0.0.1:80");
         assert_eq!(RequestLogLine::parse_timed(&unnamed).unwrap().endpoint_name, "");
+    }
+
+    #[test]
+    fn a_missing_field_means_the_same_as_a_dash_and_as_nothing() {
+        let with_dashes = "0 - - - 1 0 - 80 chain 10.0.0.9 0 0 -- - - - 404 NR 1 - - - route_not_found -";
+        let line = RequestLogLine::parse_timed(with_dashes).unwrap();
+        assert_eq!((line.status, line.details), (404, "route_not_found"));
+        assert_eq!(RequestLogLine::parse_timed(&with_dashes.replace('-', "")), Some(line));
     }
 
     #[test]

@@ -9,6 +9,7 @@ use crate::message::pb::accesslog::{AccessLog, AccessLogFilter, access_log};
 use crate::message::pb::core::ApiVersion;
 use crate::message::pb::extensions::access_loggers::grpc::v3::CommonGrpcAccessLogConfig;
 use crate::message::pb::extensions::access_loggers::open_telemetry::v3::OpenTelemetryAccessLogConfig;
+use crate::message::pb::tracing::{CustomTag, custom_tag};
 use crate::message::pb::wkt;
 use crate::message::values::uint32;
 use crate::telemetry::access_log::otlp_text;
@@ -66,15 +67,30 @@ pub const OTHERS: LogStream = LogStream {
     delay: Duration::from_millis(250),
 };
 
+/// The format of a log's lines, and where an entry has its line.
+#[derive(Clone, Copy)]
+enum Line<'f> {
+    Body(&'f str),
+    /// In its only attribute. Envoy appends the fields of a custom tag to one string, but allocates each field of a
+    /// body and copies the result several times. It writes a missing field as nothing, instead of `-`.
+    Attribute(&'f str),
+}
+
 /// The access log of a connection manager.
 pub(crate) fn request_log(cluster: &str, delay: Duration) -> AccessLog {
     let format = format!("{TIMED_PREFIX}{FULL_PREFIX}{SHORT_FORMAT}");
-    log(cluster, COMPLETE_REQUESTS.name, delay, &format, None)
+    log(cluster, COMPLETE_REQUESTS.name, delay, Line::Attribute(&format), None)
 }
 
-/// The access log of a TCP listener.
+/// The access log of a TCP listener. A change to it drains all connections of all listeners.
 pub(crate) fn connection_log(cluster: &str, delay: Duration) -> AccessLog {
-    log(cluster, COMPLETE_CONNECTIONS.name, delay, CONNECTION_FORMAT, None)
+    log(
+        cluster,
+        COMPLETE_CONNECTIONS.name,
+        delay,
+        Line::Body(CONNECTION_FORMAT),
+        None,
+    )
 }
 
 /// The access logs of a connection manager, for an Envoy that may be too old for the operators of the other formats.
@@ -84,14 +100,14 @@ pub(crate) fn short_request_logs(cluster: &str) -> [AccessLog; 2] {
             cluster,
             ERRORS.name,
             ERRORS.delay,
-            SHORT_FORMAT,
+            Line::Body(SHORT_FORMAT),
             Some(filters::errors()),
         ),
         log(
             cluster,
             OTHERS.name,
             OTHERS.delay,
-            SHORT_FORMAT,
+            Line::Body(SHORT_FORMAT),
             Some(filters::others()),
         ),
     ]
@@ -105,12 +121,12 @@ pub(crate) fn is_request_log(log: &[u8]) -> bool {
 }
 
 /// The access log that sends the entries that pass `filter` to the agent, through `cluster`.
-fn log(cluster: &str, name: &str, delay: Duration, format: &str, filter: Option<AccessLogFilter>) -> AccessLog {
+fn log(cluster: &str, name: &str, delay: Duration, line: Line<'_>, filter: Option<AccessLogFilter>) -> AccessLog {
     #[expect(
         deprecated,
         reason = "proxies that are pinned to Envoy 1.36 or older reject the newer fields"
     )]
-    let config = pack(&OpenTelemetryAccessLogConfig {
+    let mut config = OpenTelemetryAccessLogConfig {
         common_config: Some(CommonGrpcAccessLogConfig {
             log_name: name.to_owned(),
             grpc_service: Some(log_cluster::service(cluster)),
@@ -122,13 +138,19 @@ fn log(cluster: &str, name: &str, delay: Duration, format: &str, filter: Option<
             buffer_size_bytes: Some(uint32(128 << 10)),
             ..CommonGrpcAccessLogConfig::default()
         }),
-        body: Some(otlp_text(format)),
         stat_prefix: STAT_PREFIX.to_owned(),
         ..OpenTelemetryAccessLogConfig::default()
-    });
+    };
+    match line {
+        Line::Body(format) => config.body = Some(otlp_text(format)),
+        Line::Attribute(format) => config.custom_tags.push(CustomTag {
+            tag: "line".to_owned(),
+            r#type: Some(custom_tag::Type::Value(format.to_owned())),
+        }),
+    }
     AccessLog {
         name: "envoy.access_loggers.open_telemetry".to_owned(),
-        config_type: Some(access_log::ConfigType::TypedConfig(config)),
+        config_type: Some(access_log::ConfigType::TypedConfig(pack(&config))),
         filter,
     }
 }
