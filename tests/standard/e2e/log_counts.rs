@@ -61,9 +61,6 @@ async fn wait_for_total(host: &StandaloneAgent, name: &str, expected: u64) {
 }
 
 async fn start(program: &Path, envoy_proxy: &str) -> StandaloneAgent {
-    // The access log would fill the agent's log.
-    let spec = format!("{envoy_proxy}, telemetry: {{accessLog: {{disable: true}}}}");
-    let gateway = gateway_with_envoy_proxy(&spec).replace("PORT", &ports::HTTP.to_string());
     let routes = [
         route("ready", 200),
         route("busy", 200),
@@ -71,6 +68,14 @@ async fn start(program: &Path, envoy_proxy: &str) -> StandaloneAgent {
         route("quiet", 200),
         route("quiet-failing", 503),
     ];
+    start_with_routes(program, envoy_proxy, &routes).await
+}
+
+/// One of the `routes` must be named `ready`.
+async fn start_with_routes(program: &Path, envoy_proxy: &str, routes: &[String]) -> StandaloneAgent {
+    // The access log would fill the agent's log.
+    let spec = format!("{envoy_proxy}, telemetry: {{accessLog: {{disable: true}}}}");
+    let gateway = gateway_with_envoy_proxy(&spec).replace("PORT", &ports::HTTP.to_string());
     let host = StandaloneAgent::start(AGENT, program, &[&gateway, &routes.join("---")]);
     get("ready/")
         .send_until(ports::HTTP, |response| response.status == 200, || host.log())
@@ -99,6 +104,30 @@ async fn assert_exact_counts_beside_floods(host: &StandaloneAgent) {
 #[tokio::test]
 async fn each_route_has_its_exact_count_beside_floods_of_successes_and_errors() {
     assert_exact_counts_beside_floods(&start(&envoy::binary(), "concurrency: 4").await).await;
+}
+
+#[tokio::test]
+async fn stats_of_more_than_1000_routes_with_traffic_has_each_of_them_from_the_history() {
+    let names: Vec<String> = (0..1_001).map(|index| format!("r{index}")).collect();
+    let mut routes = vec![route("ready", 200)];
+    routes.extend(names.iter().map(|name| route(name, 200)));
+    let host = start_with_routes(&envoy::binary(), "concurrency: 1", &routes).await;
+    let mut connection = Connection::open(loopback(ports::HTTP)).await.expect("Envoy listens");
+    for name in &names {
+        let response = connection.send(&get(&format!("{name}/"))).await;
+        assert_eq!(response.expect("Envoy responds").status, 200);
+    }
+
+    let command = format!("stats -A -o json --agent {}", host.api());
+    let task = tokio::task::spawn_blocking(move || plugin(&command.split(' ').collect::<Vec<_>>(), ""));
+    let (_exit, out, err) = task.await.expect("the plugin doesn't panic");
+    assert!(err.contains("from the history"), "{err}");
+    let traffic: Value = serde_json::from_str(&out).expect("JSON");
+    let flows = traffic["routes"].as_array().expect("a list");
+    let counted_once = flows
+        .iter()
+        .filter(|flow| flow["object"]["name"] != "ready" && flow["count"] == 1);
+    assert_eq!(counted_once.count(), names.len());
 }
 
 #[tokio::test]

@@ -114,7 +114,12 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
     let Some(bundle) = client.bundle() else {
         let may_use_history = target.is_none() && period.is_none() && !is_watching;
         if may_use_history && let Some(figures) = read_many_routes(args, &client, &filter)? {
-            return print(&figures, args, false, printer);
+            let exit = print(&figures, args, false, printer)?;
+            printer.note(
+                "many Routes have traffic, so these figures are from the history, which has no UDP traffic and no \
+                 requests in flight; use --for 5s to measure",
+            );
+            return Ok(exit);
         }
         return measure(args, &client, target.as_ref(), &filter, printer);
     };
@@ -231,12 +236,7 @@ fn read_many_routes(
     let mut traffic = trends::totals(&[routes, backends]);
     traffic.add_states(&VerdictCache::new(args, None).query()?);
     retain_flows(&mut traffic, |object| filter.matches(object));
-    let note = "many Routes have traffic, so these figures are from the history, which has no UDP traffic and no \
-                requests in flight; use --for 5s to measure";
-    Ok(Some(Figures {
-        note: Some(note.to_owned()),
-        ..Figures::new(traffic, Trends::default())
-    }))
+    Ok(Some(Figures::new(traffic, Trends::default())))
 }
 
 /// Whether `totals` has many Routes, and all their requests.
