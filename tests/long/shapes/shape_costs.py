@@ -1,6 +1,7 @@
 """Measures the CPU time that the plugin, and a standalone agent with its Envoy, use for one shape."""
 
 import asyncio
+import contextlib
 import json
 import resource
 import subprocess
@@ -18,8 +19,12 @@ from gateway_testing.shapes.objects import manifest
 
 TIMEOUT_SECONDS = 600
 # The agent is idle if it uses less than that CPU time in one window.
-WINDOW_SECONDS = 0.4
-IDLE_SECONDS = 0.004
+WINDOW_SECONDS = 0.2
+IDLE_SECONDS = 0.003
+# The agent keeps an object for a second after it has left its file.
+REMOVAL_SECONDS = 1
+# No problem, a problem, and an unknown result, which `status -A` has without a proxy.
+EXIT_CODES = (0, 1, 3)
 QUERIES = 2
 
 # Seconds, by the name of a change or a command.
@@ -49,7 +54,7 @@ def run_plugin(binaries: Binaries, *words: str | Path) -> tuple[str, float]:
         result = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
     except subprocess.TimeoutExpired:
         raise ShapeError(f"`{words[0]}` took more than {TIMEOUT_SECONDS} s") from None
-    if not result.stdout or result.returncode not in (0, 1):
+    if not result.stdout or result.returncode not in EXIT_CODES:
         raise ShapeError(f"`{words[0]}` exited with {result.returncode}: {result.stderr[-1000:]}")
     return result.stdout, children_cpu() - before
 
@@ -79,9 +84,19 @@ def write_objects(folder: Path, objects: list[Json], changes: list[Change]) -> N
 
 
 def apply(folder: Path, change: Change) -> None:
-    """The objects of one change share the file of the first. The agent would wait for a deleted file to return."""
+    """The objects of one change share the file of the first. The agent would keep those of an empty file."""
     name = file_name((change.written or change.deleted)[0])
     manifests.write(folder, name, change.written or [manifest("ConfigMap", name.lower().replace("_", "-"))])
+
+
+def has_runnable_thread(pid: int) -> bool:
+    """On a busy machine, a process that waits for a core uses no CPU time either."""
+    for thread in Path(f"/proc/{pid}/task").iterdir():
+        # A thread that has ended doesn't wait.
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            if "State:\tR" in (thread / "status").read_text():
+                return True
+    return False
 
 
 async def cpu_until_served(agent: Agent, api: Api, has_envoy: bool, since: float) -> float:
@@ -94,7 +109,7 @@ async def cpu_until_served(agent: Agent, api: Api, has_envoy: bool, since: float
         if not agent.is_running:
             raise ShapeError("the agent has exited")
         after = cpu_seconds(agent.pid)
-        if after - before > IDLE_SECONDS:
+        if after - before > IDLE_SECONDS or has_runnable_thread(agent.pid):
             continue
         used += after - since
         if not has_envoy or [proxy["state"] for proxy in await api.proxies()] == ["current"]:
@@ -129,6 +144,10 @@ async def agent_costs(binaries: Binaries, shape: Shape, size: int, folder: Path)
             before = cpu_seconds(agent.pid)
             apply(folder, change)
             seconds = await cpu_until_served(agent, api, has_envoy, before)
+            if change.deleted:
+                before = cpu_seconds(agent.pid)
+                await asyncio.sleep(REMOVAL_SECONDS)
+                seconds += await cpu_until_served(agent, api, has_envoy, before)
             costs[change.name] = min(seconds, costs.get(change.name, seconds))
     finally:
         await agent.stop()
