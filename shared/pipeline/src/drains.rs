@@ -35,7 +35,8 @@ pub fn predicted(before: &PipelineOutput, after: &PipelineOutput, ir_key: &str) 
     let (Some(old), Some(new)) = (before.snapshots.get(ir_key), after.snapshots.get(ir_key)) else {
         return PredictedClosings::default();
     };
-    let (old_inputs, new_inputs) = (before.name_inputs(), after.name_inputs());
+    let old_inputs = before.name_inputs();
+    let new_inputs = after.name_inputs();
     // A patch that isn't applied, or another version of Envoy, can end the slots of an unchanged table. A backend without
     // endpoints can rename its credential.
     let is_changed = !old.table.has_versions_of(&new.table)
