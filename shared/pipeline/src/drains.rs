@@ -8,7 +8,7 @@ use gateway_translate::fleets::fleet::Fleet;
 use gateway_xds::table::XdsResources;
 use gateway_xds::{WireCache, XdsBuildOptions};
 
-use super::PipelineOutput;
+use super::{NameInputs, PipelineOutput};
 
 /// The connections of one Gateway that Envoy drains.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,13 +30,28 @@ pub struct PredictedClosings {
     pub cuts: Vec<GatewayDrain>,
 }
 
-/// What would be closed if the fleet `ir_key` went from `before` to `after`, which are outputs of [`super::run`].
-pub fn predicted(before: &PipelineOutput, after: &PipelineOutput, ir_key: &str) -> PredictedClosings {
+/// What each fleet of `before` would close if it went to `after`, by IR key. Both are outputs of [`super::run`].
+pub fn predicted(before: &PipelineOutput, after: &PipelineOutput) -> BTreeMap<Arc<str>, PredictedClosings> {
+    let old_inputs = before.name_inputs();
+    let mut new_inputs = old_inputs.clone();
+    new_inputs.update(after);
+
+    let mut closings = BTreeMap::new();
+    for ir_key in before.snapshots.keys() {
+        let of_fleet = predicted_in_fleet(ir_key, (before, &old_inputs), (after, &new_inputs));
+        closings.insert(Arc::clone(ir_key), of_fleet);
+    }
+    closings
+}
+
+fn predicted_in_fleet(
+    ir_key: &str,
+    (before, old_inputs): (&PipelineOutput, &NameInputs),
+    (after, new_inputs): (&PipelineOutput, &NameInputs),
+) -> PredictedClosings {
     let (Some(old), Some(new)) = (before.snapshots.get(ir_key), after.snapshots.get(ir_key)) else {
         return PredictedClosings::default();
     };
-    let old_inputs = before.name_inputs();
-    let new_inputs = after.name_inputs();
     // A patch that isn't applied, or another version of Envoy, can end the slots of an unchanged table. A backend without
     // endpoints can rename its credential.
     let is_changed = !old.table.has_versions_of(&new.table)
@@ -48,8 +63,8 @@ pub fn predicted(before: &PipelineOutput, after: &PipelineOutput, ir_key: &str) 
         && !after.translation.keeps_current_config(ir_key)
         && let Some(ir) = before.translation.xds.get(ir_key)
         && let Some(fleet) = before.translation.fleets.get(ir_key)
-        && let Some(old) = before.wire(ir_key, &old_inputs, &mut cache)
-        && let Some(new) = after.wire(ir_key, &new_inputs, &mut cache)
+        && let Some(old) = before.wire(ir_key, old_inputs, &mut cache)
+        && let Some(new) = after.wire(ir_key, new_inputs, &mut cache)
     {
         return PredictedClosings {
             drains: drains(before, ir_key, &old.resources, &new.resources),

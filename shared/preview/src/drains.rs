@@ -25,8 +25,7 @@ enum Closing {
 /// A finding for each Gateway that loses connections, and for each that loses its slots.
 pub(crate) fn findings(current: &ExplainContext<'_>, proposed: &ExplainContext<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for ir_key in current.outcome.snapshots.keys() {
-        let closings = predicted(current.outcome, proposed.outcome, ir_key);
+    for (ir_key, closings) in predicted(current.outcome, proposed.outcome) {
         for drain in closings.drains {
             findings.push(finding(proposed, drain, Closing::ListenerDrains));
         }
@@ -34,10 +33,10 @@ pub(crate) fn findings(current: &ExplainContext<'_>, proposed: &ExplainContext<'
             findings.push(finding(proposed, cut, Closing::ProcessorIsReplaced));
         }
         if current.is_of_agent()
-            && current.outcome.slot_inputs(ir_key).is_ok()
-            && let Err(cause) = proposed.outcome.slot_inputs(ir_key)
+            && current.outcome.slot_inputs(&ir_key).is_ok()
+            && let Err(cause) = proposed.outcome.slot_inputs(&ir_key)
         {
-            findings.extend(ended_slots(proposed, ir_key, cause));
+            findings.extend(ended_slots(proposed, &ir_key, cause));
         }
     }
     findings

@@ -486,7 +486,7 @@ mod tests {
 
     fn route(namespace: &str, name: &str, team: &str) -> AnyObject {
         let json = format!(
-            r#"{{"metadata":{{"namespace":"{namespace}","name":"{name}","labels":{{"app":"web","team":"{team}"}}}}}}"#
+            r#"{{"metadata":{{"namespace":"{namespace}","name":"{name}","labels":{{"app":"web","team":"{team}"}}}},"spec":{{}}}}"#
         );
         AnyObject::from(serde_json::from_str::<HttpRoute>(&json).unwrap())
     }

@@ -9,6 +9,7 @@ from pathlib import Path
 from gateway_testing.agent import LoadError
 from gateway_testing.machine import raise_file_limit
 from gateway_testing.shapes.catalog import FAMILIES, SHAPES
+from gateway_testing.shapes.growth import is_constant
 from gateway_testing.shapes.model import Shape
 from shape_costs import Binaries, Costs, ShapeError, agent_costs, plugin_costs
 
@@ -31,7 +32,7 @@ def check(arguments: argparse.Namespace, shape: Shape) -> list[str]:
     """Prints the rows of the shape, and returns those that grow too fast."""
     small = measure(arguments, shape, arguments.size)
     large = measure(arguments, shape, 10 * arguments.size)
-    constant = {change.name for change in shape.changes(arguments.size) if shape.is_constant(change)}
+    constant = {change.name for change in shape.changes(arguments.size) if is_constant(shape, change)}
     failures = []
     for name, seconds in large.items():
         limit = GROWTH_OF_ONE_CHANGE if name in constant else GROWTH

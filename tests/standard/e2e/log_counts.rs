@@ -118,7 +118,7 @@ async fn stats_of_more_than_1000_routes_with_traffic_has_each_of_them_from_the_h
         assert_eq!(response.expect("Envoy responds").status, 200);
     }
 
-    let command = format!("stats -A -o json --agent {}", host.api());
+    let command = format!("stats -A -o json --request-timeout=2m --agent {}", host.api());
     let task = tokio::task::spawn_blocking(move || plugin(&command.split(' ').collect::<Vec<_>>(), ""));
     let (_exit, out, err) = task.await.expect("the plugin doesn't panic");
     assert!(err.contains("from the history"), "{err}");

@@ -65,7 +65,14 @@ async fn nack_message_is_recorded_and_the_previous_configuration_keeps_serving()
     let report = fixture.agent.explain("HTTPRoute", "shop", "checkout").await;
     assert!(
         report.to_string().contains(&text),
-        "the explanation has Envoy's words: {report:#}"
+        "the explanation has Envoy's words: {report:#} {:?} {:?} {:?}",
+        rejection(),
+        good.version(),
+        fixture
+            .agent
+            .snapshots()
+            .get("infra/edge")
+            .map(|s| s.table.version().to_string())
     );
 
     fixture.agent.snapshots().publish(&key, good, SystemTime::now());

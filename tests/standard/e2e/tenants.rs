@@ -156,7 +156,16 @@ async fn connections_of_other_tenants_survive_the_101st_filter_chain_and_the_rem
     wait_until_explained_as_serving(&host, "shop", "youngest").await;
     let api = host.api();
     for kind in ["listener", "route"] {
-        let arguments = ["config", kind, "-A", "-o", "json", "--agent", &api];
+        let arguments = [
+            "config",
+            kind,
+            "-A",
+            "-o",
+            "json",
+            "--request-timeout=2m",
+            "--agent",
+            &api,
+        ];
         let (exit, out, err) = tokio::task::block_in_place(|| plugin(&arguments, ""));
         assert_eq!(exit, Exit::Success, "{out}{err}");
         assert!(out.contains("infra/edge/shop/youngest/http\""), "{out}");

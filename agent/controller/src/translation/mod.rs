@@ -45,8 +45,6 @@ pub mod observer;
 pub mod quarantine;
 pub mod quarantine_store;
 pub(crate) mod retention;
-#[cfg(test)]
-mod slow_translation_tests;
 
 /// The longest time between translations, in case the system clock is changed.
 const MAX_INTERVAL: Duration = Duration::from_mins(10);

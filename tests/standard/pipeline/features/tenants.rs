@@ -66,7 +66,7 @@ fn drained_by(fleet: &mut Pipeline, file: &str, documents: &[&str]) -> Vec<Strin
     let before = fleet.output().clone();
     fleet.write(file, documents);
     let drains = published(&before, fleet.output(), "infra/edge");
-    assert_eq!(predicted(&before, fleet.output(), "infra/edge").drains, drains);
+    assert_eq!(predicted(&before, fleet.output())["infra/edge"].drains, drains);
     let routes = drains.iter().flat_map(|drain| &drain.routes);
     routes
         .map(|route| route.split('/').nth(2).unwrap().to_owned())

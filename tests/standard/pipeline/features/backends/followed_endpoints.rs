@@ -179,7 +179,7 @@ fn zone_of_unknown_weight_gets_no_traffic_before_its_translation() {
     let moved = cart(&OLD_PODS.replace("zone: b", "zone: c"));
     let tables = follow(&translate(&documents, &cart(OLD_PODS)), &translate(&documents, &moved));
     assert_contains(
-        ProxyConfig::served(tables.wire()).resource(ResourceType::Endpoints, CLUSTER),
+        ProxyConfig::served(tables.wire()).resource(ResourceType::Endpoints, &format!("{CLUSTER}/backend/0")),
         "endpoints: [{locality: {zone: a}, loadBalancingWeight: 9}, {locality: {zone: c}, loadBalancingWeight: null}]",
     );
 }

@@ -6,13 +6,14 @@ import json
 from gateway_testing.data import Json
 from gateway_testing.manifests import text
 from gateway_testing.shapes.catalog import FAMILIES, SHAPES
+from gateway_testing.shapes.growth import capped_commands, is_constant
 from gateway_testing.shapes.model import CONFIGURATION, Change, Shape
 
 
 def change_as_json(shape: Shape, change: Change) -> Json:
     return {
         "name": change.name,
-        "is_constant": shape.is_constant(change),
+        "is_constant": is_constant(shape, change),
         "written": text(change.written),
         "deleted": text(change.deleted),
     }
@@ -24,6 +25,7 @@ def sample_as_json(shape: Shape, size: int) -> Json:
         "configuration": CONFIGURATION,
         "manifests": text(shape.objects(size)),
         "rows": shape.rows(size),
+        "capped_commands": capped_commands(shape),
         "changes": [change_as_json(shape, change) for change in shape.changes(size)],
     }
 

@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
+from enum import IntEnum
 
 from gateway_testing.data import Json
 from gateway_testing.manifests import ENVOY_GATEWAY
@@ -59,13 +60,21 @@ def nothing(_name_or_size: object, _version: int) -> list[Json]:
     return []
 
 
+class Reach(IntEnum):
+    """What a change edits. Each has less to do with the items than the one before."""
+
+    SHARED = 0
+    ITEM = 1
+    NEIGHBOR_ROUTE = 2
+    NEIGHBOR_ENDPOINTS = 3
+
+
 @dataclass(frozen=True)
 class Change:
     name: str
+    reach: Reach
     written: list[Json]
     deleted: list[Json] = field(default_factory=list)
-    # Whether it edits an object that all items depend on.
-    is_shared: bool = False
 
 
 @dataclass(frozen=True)
@@ -79,8 +88,6 @@ class Shape:
     shared: Callable[[int, int], list[Json]] = nothing
     # Those of its `rows` that are not valid, from the number of items.
     problems: Callable[[int], Mapping[str, int]] = field(default_factory=each)
-    # The changes of one item or of the neighbor whose cost may grow with the size, each with the reason.
-    linear: Mapping[str, str] = field(default_factory=dict)
     # Whether each item has its own proxies.
     has_many_fleets: bool = False
 
@@ -109,18 +116,12 @@ class Shape:
         changes = []
         for version in range(1, ROUNDS + 1):
             for item in _edited(_neighbor(0), _neighbor(version)):
-                changes.append(Change(f"edit the neighbor's {item['kind']}", [item]))
+                reach = Reach.NEIGHBOR_ENDPOINTS if item["kind"] == "EndpointSlice" else Reach.NEIGHBOR_ROUTE
+                changes.append(Change(f"edit the neighbor's {item['kind']}", reach, [item]))
             for item in _edited(self._item(size // 2, 0), self._item(size // 2, version)):
-                changes.append(Change(f"edit one {item['kind']}", [item]))
+                changes.append(Change(f"edit one {item['kind']}", Reach.ITEM, [item]))
             if added := self._item(size + version, 0):
-                changes += [Change("add an item", added), Change("remove an item", [], added)]
+                changes += [Change("add an item", Reach.ITEM, added), Change("remove an item", Reach.ITEM, [], added)]
         for item in _edited(self._shared(size, 0), self._shared(size, 1)):
-            changes.append(Change(f"edit the shared {item['kind']}", [item], is_shared=True))
-
-        if unknown := set(self.linear) - {change.name for change in changes}:
-            raise ValueError(f"the shape {self.name} has no change {sorted(unknown)}")
+            changes.append(Change(f"edit the shared {item['kind']}", Reach.SHARED, [item]))
         return changes
-
-    def is_constant(self, change: Change) -> bool:
-        """Whether the change must cost the same at each size."""
-        return not change.is_shared and change.name not in self.linear

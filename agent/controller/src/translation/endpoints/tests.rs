@@ -15,10 +15,10 @@ use gateway_xds::table::{ResourceType, XdsResources};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::observer::{TranslatedObjects, TranslationObserver};
-use super::quarantine_store::QuarantineChannels;
-use super::tests::test_outputs;
-use super::{ExternalChannels, LatestTranslation, QuarantineInputs, TranslationOutputs, run};
+use crate::translation::observer::{TranslatedObjects, TranslationObserver};
+use crate::translation::quarantine_store::QuarantineChannels;
+use crate::translation::tests::test_outputs;
+use crate::translation::{ExternalChannels, LatestTranslation, QuarantineInputs, TranslationOutputs, run};
 
 const FLEET: &str = "shop/edge";
 

@@ -21,6 +21,9 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 
+#[cfg(test)]
+mod tests;
+
 /// How long new endpoints wait for their translation. Most take less, and nothing is then done twice.
 const TRANSLATION_TIMEOUT: Duration = Duration::from_millis(50);
 

@@ -1,0 +1,115 @@
+"""The costs that grow faster than the rule allows, each with its reason."""
+
+from dataclasses import dataclass
+
+from gateway_testing.shapes.model import Change, Reach, Shape
+
+
+@dataclass(frozen=True)
+class Linear:
+    """Changes that cost in proportion to the number of items, instead of the same."""
+
+    reason: str
+    # The changes up to this one are linear.
+    reach: Reach
+    shapes: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class Capped:
+    """Commands that compare each of a limited number of items with all. Below that limit, they grow with the square."""
+
+    reason: str
+    commands: tuple[str, ...]
+    shapes: tuple[str, ...]
+
+
+LINEAR = [
+    Linear(
+        "The IR has a fleet's listeners by value, and they are translated in one pass.",
+        Reach.NEIGHBOR_ENDPOINTS,
+        (
+            "tenants",
+            "http-listener-sets",
+            "listeners-of-one-certificate",
+            "client-certificates",
+            "listeners-of-one-client-ca",
+            "granted-certificates",
+            "selected-listener-sets",
+            "https-redirects",
+            "merged-gateways",
+            "tcp-ports",
+            "udp-ports",
+            "tls-routes",
+        ),
+    ),
+    Linear(
+        "Listeners that don't serve are translated in that pass too.",
+        Reach.ITEM,
+        ("missing-certificates", "conflicting-listeners"),
+    ),
+    Linear(
+        "Each translation lists the snapshots of all fleets, and a changed Gateway groups them again.",
+        Reach.NEIGHBOR_ENDPOINTS,
+        ("gateways", "gateway-classes", "gateways-of-one-proxy", "gateways-of-one-policy", "missing-gateways"),
+    ),
+    Linear(
+        "Each item has a filter or a provider in the listener. A changed Route collects those again.",
+        Reach.NEIGHBOR_ROUTE,
+        (
+            "injected-credentials",
+            "password-files",
+            "policies-of-one-secret",
+            "jwt-providers",
+            "policies-of-one-error-page",
+            "policies-of-one-authorizer",
+            "external-processors",
+            "lua-scripts",
+        ),
+    ),
+    Linear(
+        "The items compete, and the status of each depends on the others.",
+        Reach.ITEM,
+        ("equal-routes", "tls-policies-of-one-service", "policies-of-one-gateway", "policies-of-one-route"),
+    ),
+    Linear(
+        "One resource or one status has all items.",
+        Reach.ITEM,
+        ("slices-of-one-service", "secrets-of-one-policy", "targets-of-one-policy", "routes-of-one-selector"),
+    ),
+    Linear(
+        "A patch is applied to the whole route configuration.",
+        Reach.NEIGHBOR_ROUTE,
+        ("routes-of-one-patch",),
+    ),
+    Linear(
+        "Each change looks up the resource of each patch, and a changed one applies the patches again.",
+        Reach.NEIGHBOR_ENDPOINTS,
+        ("cluster-patches", "virtual-host-patches"),
+    ),
+]
+
+CAPPED = [
+    Capped(
+        "The first searches for a similar name are exact. The tests of `NameIndex` count the names of later ones.",
+        ("live status -A", "analyze", "diff"),
+        ("missing-services", "missing-filters", "missing-targets", "missing-gateways", "missing-certificates"),
+    ),
+    Capped(
+        "Up to 200 requests are traced through a listener that has all items.",
+        ("analyze", "diff"),
+        ("jwt-providers", "http-listener-sets", "https-redirects", "merged-gateways"),
+    ),
+    Capped("Up to 16 requests are traced to a Route that has all items.", ("analyze",), ("refused-route",)),
+]
+
+
+def is_constant(shape: Shape, change: Change) -> bool:
+    """Whether the change must cost the same at each size."""
+    if change.reach is Reach.SHARED:
+        return False
+    return not any(shape.name in linear.shapes and change.reach <= linear.reach for linear in LINEAR)
+
+
+def capped_commands(shape: Shape) -> list[str]:
+    return [command for capped in CAPPED if shape.name in capped.shapes for command in capped.commands]
