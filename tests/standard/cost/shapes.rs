@@ -29,8 +29,8 @@ use crate::counting::{ALLOCATOR, alone};
 
 /// The cost at this size is that of the objects that each shape has anyway.
 const BASE: usize = 2;
-const SMALL: usize = 4;
-const LARGE: usize = 24;
+const SMALL: usize = 5;
+const LARGE: usize = 10 * SMALL;
 
 /// A change copies a node of each persistent map that it edits. At these sizes, that node has all items.
 const COPIED_KEYS_PER_ITEM: usize = 4;
@@ -262,15 +262,16 @@ fn grows_too_fast(base: Cost, small: Cost, large: Cost, is_constant: bool) -> bo
         let linear = small.allocations.saturating_sub(base.allocations) * added_items / (SMALL - BASE);
         limit += linear * 3 / 2;
     }
-    large.allocations >= limit || large.bytes > small.bytes * LARGE / SMALL * 3 / 2
+    large.allocations >= limit || large.bytes > 15 * small.bytes
 }
 
 fn check(family: &str) {
     let _alone = alone();
     let mut failures = Vec::new();
     for (shape, [base_sample, small_sample, large_sample]) in generate(family) {
-        // This also loads the schemas of the shape's kinds, which stay.
+        // These also load the schemas of the shape's kinds and Envoy's descriptors, which stay.
         assert_claimed_rows(&shape, &small_sample);
+        measure_agent(&base_sample, &mut Costs::new());
         let base = measure(&shape, &base_sample);
         let small = measure(&shape, &small_sample);
         for (name, large) in measure(&shape, &large_sample) {
@@ -327,5 +328,5 @@ fn guard_rejects_a_scan_for_one_change_and_a_square_for_all() {
     assert!(!fails(|_| 5_000, true));
     assert!(fails(|size| 5_000 + 5 * size, true));
     assert!(!fails(|size| 100_000 + 1_000 * size, false));
-    assert!(fails(|size| 100_000 + 1_000 * size + 40 * size * size, false));
+    assert!(fails(|size| 100_000 + 1_000 * size + 20 * size * size, false));
 }

@@ -65,14 +65,8 @@ async fn nack_message_is_recorded_and_the_previous_configuration_keeps_serving()
     let report = fixture.agent.explain("HTTPRoute", "shop", "checkout").await;
     assert!(
         report.to_string().contains(&text),
-        "the explanation has Envoy's words: {report:#} {:?} {:?} {:?}",
-        rejection(),
-        good.version(),
-        fixture
-            .agent
-            .snapshots()
-            .get("infra/edge")
-            .map(|s| s.table.version().to_string())
+        "the explanation has Envoy's words: {report:#}\nthe ledger has {:?}",
+        rejection()
     );
 
     fixture.agent.snapshots().publish(&key, good, SystemTime::now());

@@ -257,6 +257,9 @@ async fn fetch_section(
     fetch_contents(admin, kind, section, &mut loaded).await?;
     for resource in &mut loaded {
         kept.restore(kind, &mut resource.name);
+        if let Some(content) = resource.content.take() {
+            resource.content = Some(kept.restored(kind, content, &table));
+        }
     }
     Ok(loaded)
 }

@@ -202,6 +202,25 @@ impl KeptNames {
         }
     }
 
+    /// The proxy's `resource` with the names of the table in its body. `applied` is the result of [`Self::apply`].
+    pub fn restored(&self, kind: ResourceType, resource: Resource, applied: &XdsResources) -> Resource {
+        let name = match self.name_in_table(kind, &resource.name) {
+            Some(in_table) => Arc::from(in_table),
+            None => Arc::clone(&resource.name),
+        };
+        if kind == ResourceType::Listener
+            && let Some((in_table, in_proxy)) = self.routes.get(&name)
+        {
+            let backwards = (Arc::clone(in_proxy), Arc::clone(in_table));
+            return renamed_listener(&resource, &name, Some(&backwards), applied);
+        }
+        if name == resource.name {
+            return resource;
+        }
+        let body = with_text(&resource.body, &[NAME], &resource.name, &name);
+        Resource::new(name, body)
+    }
+
     /// `message`, such as one of Envoy, with the names of the table.
     pub fn with_names_of_table(&self, message: &str) -> String {
         if self.is_empty() {
