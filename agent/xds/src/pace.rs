@@ -30,7 +30,7 @@ const QUIET_PERIOD: Duration = Duration::from_millis(700);
 /// How far a proxy may be ahead of its share, so that a few cheap changes in a row cause no pause.
 const ALLOWANCE: Duration = Duration::from_millis(300);
 
-/// The longest time that a change is delayed.
+/// The longest time that a change is delayed, not counting a preload.
 pub(crate) const MAX_DELAY: Duration = Duration::from_secs(3);
 
 /// Decides when one stream gets the fleet's snapshots.
@@ -46,6 +46,8 @@ pub(crate) struct Pacer {
     busy_since: Option<Instant>,
     /// When the proxy's work so far is within its share again.
     balanced_at: Option<Instant>,
+    /// What [`XdsStream::is_preloading`] last said.
+    is_preloading: bool,
 }
 
 #[derive(Debug)]
@@ -92,7 +94,9 @@ impl Pacer {
             if let Some(push) = stream.poll(now) {
                 return Some(push);
             }
+            self.follow_preload(stream, now);
             if let Some(since) = self.busy_since
+                && !self.is_preloading
                 && !stream.awaits_reply(&PACED_TYPES, since)
             {
                 self.record_cost(since, now);
@@ -103,6 +107,17 @@ impl Pacer {
             }
             let delayed = self.delayed.take()?;
             self.release(stream, delayed.snapshot, now);
+        }
+    }
+
+    /// Starts the delay again until a preload has ended. A newer listener would need another preload, so a proxy that takes
+    /// longer than the delay for one would get no listener until the burst ends.
+    fn follow_preload(&mut self, stream: &XdsStream, now: Instant) {
+        let was_preloading = std::mem::replace(&mut self.is_preloading, stream.is_preloading());
+        if (was_preloading || self.is_preloading)
+            && let Some(delayed) = &mut self.delayed
+        {
+            delayed.deadline = now + MAX_DELAY;
         }
     }
 

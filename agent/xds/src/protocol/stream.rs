@@ -12,7 +12,7 @@ use gateway_xds::table::{Resource, ResourceType};
 use gateway_xds::{with_usual_names, without_content_hash, without_hashes};
 
 use crate::cache::Snapshot;
-use crate::protocol::hold::Hold;
+use crate::protocol::hold::{Hold, HoldReason};
 use crate::protocol::listener_names::ListenerNames;
 use crate::protocol::metadata::MetadataOrder;
 use crate::protocol::preload::delivery::Preload;
@@ -210,6 +210,13 @@ impl XdsStream {
             .filter_map(|state| state.in_flight.back())
             .any(|flight| flight.sent_at >= since)
             || (kinds.contains(&ResourceType::Route) && self.slots.awaits_reply())
+    }
+
+    /// Whether the proxy has yet to get the preload listener, or to reply to it.
+    pub(crate) fn is_preloading(&self) -> bool {
+        let listeners = self.proxy.types.get(&ResourceType::Listener);
+        let mut holds = listeners.into_iter().flat_map(|state| state.held.values());
+        self.preload.awaits_reply() || holds.any(|hold| hold.because == HoldReason::NotPreloaded)
     }
 
     /// What is not sent yet, and why.

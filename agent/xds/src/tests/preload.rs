@@ -8,6 +8,7 @@ use gateway_xds::message::encode::encode;
 use gateway_xds::table::{Resource, XdsResources};
 
 use crate::fake_envoy::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, Secret, table};
+use crate::pace::{MAX_DELAY, Pacer};
 use crate::protocol::filter_chain::manager_filter;
 use crate::protocol::stream::XdsVariant;
 
@@ -90,6 +91,37 @@ fn changed_listener_is_sent_only_after_its_new_routes_are_accepted() {
     assert_eq!(proxy.wait(HOLD_LIMIT * 100), NONE);
 
     assert_eq!(proxy.publish_table(listener_with("new", "good")), ["route +new"]);
+    assert_eq!(proxy.ack(Route), ["listener +l", PRELOAD_REMOVAL]);
+}
+
+#[test]
+fn next_preload_listener_waits_for_the_reply_to_the_last() {
+    let mut proxy = serving();
+    assert_eq!(proxy.publish_table(listener_with("first", "1")), [PRELOAD]);
+    assert_eq!(proxy.publish_table(listener_with("second", "1")), NONE);
+    assert_eq!(proxy.ack(Listener), [PRELOAD]);
+}
+
+#[test]
+fn listener_with_a_slow_preload_is_sent_although_a_burst_continues() {
+    let mut proxy = serving();
+    proxy.pacer = Some(Pacer::default());
+    assert_eq!(proxy.publish_table(listener_with("old", "1")), NONE);
+    assert_eq!(proxy.publish_table(listener_with("new", "1")), [PRELOAD]);
+    assert_eq!(proxy.subscribe(Route, &["new"]), ["route +new"]);
+
+    let mut change = 0;
+    let mut continue_burst = |proxy: &mut FakeEnvoy, tenths_of_delay: u32| {
+        for _ in 0..tenths_of_delay {
+            change += 1;
+            let later = listener_with(&format!("later-{change}"), "1");
+            assert_eq!(proxy.publish_table(later), NONE);
+            assert_eq!(proxy.wait(MAX_DELAY / 10), NONE);
+        }
+    };
+    continue_burst(&mut proxy, 25);
+    assert_eq!(proxy.ack(Listener), NONE);
+    continue_burst(&mut proxy, 8);
     assert_eq!(proxy.ack(Route), ["listener +l", PRELOAD_REMOVAL]);
 }
 

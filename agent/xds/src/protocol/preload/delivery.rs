@@ -62,6 +62,10 @@ impl Preload {
         self.in_flight = Some(nonce.to_owned());
     }
 
+    pub(crate) const fn awaits_reply(&self) -> bool {
+        self.in_flight.is_some()
+    }
+
     /// Notes the reply to the response `nonce`, and returns whether that had the preload listener.
     pub(crate) fn on_reply(&mut self, nonce: &str) -> bool {
         self.in_flight.take_if(|sent| sent == nonce).is_some()
@@ -113,7 +117,9 @@ impl Preload {
             .iter()
             .map(|listener| (Arc::clone(&listener.name), listener.version));
         let phase = PreloadPhase::Loading(versions.collect());
-        if phase == self.phase {
+        // Envoy would build and discard the chains of each version that waits in its connection.
+        let is_busy = self.awaits_reply() && matches!(self.phase, PreloadPhase::Loading(_));
+        if phase == self.phase || is_busy {
             return None;
         }
         self.phase = phase;
@@ -167,7 +173,7 @@ impl Preload {
         let PreloadPhase::Loading(versions) = &self.phase else {
             return false;
         };
-        self.in_flight.is_none() && versions.get(&listener.name) == Some(&listener.version)
+        !self.awaits_reply() && versions.get(&listener.name) == Some(&listener.version)
     }
 
     /// The held listeners that wait for the preload listener, or for what that has requested for them.
