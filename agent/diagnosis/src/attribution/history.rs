@@ -62,7 +62,7 @@ impl NackedResource {
 #[derive(Debug)]
 struct PastTranslation {
     resources: Resources,
-    /// What each fleet was served, without the content of route configurations.
+    /// What each fleet was served, without the content of listeners and route configurations.
     tables: BTreeMap<Arc<str>, Arc<XdsResources>>,
     /// What proxies rejected of it, or of an earlier one without having accepted a replacement.
     nacked: BTreeSet<NackedResource>,
@@ -112,7 +112,7 @@ impl History {
             let previous = self.translations.back().and_then(|last| last.tables.get(ir_key));
             let table = match previous {
                 Some(previous) if previous.has_versions_of(&snapshot.wire) => Arc::clone(previous),
-                _ => Arc::new(without_routes(&snapshot.wire)),
+                _ => Arc::new(without_large_bodies(&snapshot.wire)),
             };
             tables.insert(Arc::clone(ir_key), table);
         }
@@ -224,18 +224,20 @@ impl History {
     }
 }
 
-/// `table` with only the names and versions of its route configurations: each version of one is a full copy.
-fn without_routes(table: &XdsResources) -> XdsResources {
+/// `table` with only the names and versions of its listeners and route configurations: each version of one is a full copy.
+fn without_large_bodies(table: &XdsResources) -> XdsResources {
     let mut small = XdsResources::default();
     for kind in ResourceType::ALL {
         *small.of_mut(kind) = table.of(kind).clone();
     }
-    for resource in table.of(ResourceType::Route).iter() {
-        let empty = Resource {
-            body: Bytes::new(),
-            ..Resource::clone(resource)
-        };
-        small.of_mut(ResourceType::Route).insert(Arc::new(empty));
+    for kind in [ResourceType::Listener, ResourceType::Route] {
+        for resource in table.of(kind).iter() {
+            let empty = Resource {
+                body: Bytes::new(),
+                ..Resource::clone(resource)
+            };
+            small.of_mut(kind).insert(Arc::new(empty));
+        }
     }
     small
 }
