@@ -34,13 +34,23 @@ pub fn for_route<'c>(context: &ExplainContext<'c>, ir_key: &str, route: &RouteId
         return Vec::new();
     };
     let index = context.events_by_route.get_or_init(|| positions_by_route(events));
-    let lists = index.get(&None).into_iter().chain(index.get(&Some(route.clone())));
-    let mut positions: Vec<usize> = lists.flatten().copied().collect();
-    positions.sort_unstable();
+    let in_fleet = |route: Option<RouteId>| {
+        let mut positions = index.get(&route).cloned().unwrap_or_default();
+        positions.retain(|position| {
+            let mut fleets = events.get(*position).into_iter().flat_map(|event| &event.fleets);
+            fleets.any(|fleet| **fleet == *ir_key)
+        });
+        positions
+    };
+
+    // Each tenant's listener and certificate has an event that concerns the whole fleet.
+    let mut positions = context.memo.get(ir_key, || in_fleet(None)).to_vec();
+    positions.extend(in_fleet(Some(route.clone())));
+    // The stable sort merges the two sorted parts in one pass.
+    positions.sort();
     positions
         .into_iter()
         .filter_map(|position| events.get(position))
-        .filter(|event| event.fleets.iter().any(|fleet| **fleet == *ir_key))
         .collect()
 }
 
