@@ -253,15 +253,26 @@ fn measure(shape: &str, sample: &Sample) -> Costs {
     costs
 }
 
+/// How a cost may grow with the size.
+#[derive(Clone, Copy)]
+enum Growth {
+    Constant,
+    Linear,
+    /// A change of a listener costs its filter slots. Those double in steps, and the first step is above `SMALL`.
+    LinearInSteps,
+}
+
 /// Whether `large` is too much, after `base` and `small`.
-fn grows_too_fast(base: Cost, small: Cost, large: Cost, is_constant: bool) -> bool {
+fn grows_too_fast(base: Cost, small: Cost, large: Cost, growth: Growth) -> bool {
     let added_items = LARGE - SMALL;
-    let mut limit = small.allocations + COPIED_KEYS_PER_ITEM * added_items;
-    if !is_constant {
-        // Without the fixed cost, which would hide the growth at these sizes.
-        let linear = small.allocations.saturating_sub(base.allocations) * added_items / (SMALL - BASE);
-        limit += linear * 3 / 2;
-    }
+    // Without the fixed cost, which would hide the growth at these sizes.
+    let linear = small.allocations.saturating_sub(base.allocations) * added_items / (SMALL - BASE);
+    let allowed = match growth {
+        Growth::Constant => 0,
+        Growth::Linear => linear * 3 / 2,
+        Growth::LinearInSteps => linear * 4,
+    };
+    let limit = small.allocations + COPIED_KEYS_PER_ITEM * added_items + allowed;
     large.allocations >= limit || large.bytes > 15 * small.bytes
 }
 
@@ -270,13 +281,17 @@ fn check(family: &str) {
     let mut failures = Vec::new();
     for (shape, [base_sample, small_sample, large_sample]) in generate(family) {
         // These also load the schemas of the shape's kinds and Envoy's descriptors, which stay.
-        assert_claimed_rows(&shape, &small_sample);
+        assert_claimed_rows(&shape, &base_sample);
         measure_agent(&base_sample, &mut Costs::new());
         let base = measure(&shape, &base_sample);
         let small = measure(&shape, &small_sample);
         for (name, large) in measure(&shape, &large_sample) {
             let change = large_sample.changes.iter().find(|change| change.name == name);
-            let is_constant = change.is_some_and(|change| change.is_constant);
+            let growth = match change {
+                Some(change) if change.is_constant => Growth::Constant,
+                Some(_) => Growth::LinearInSteps,
+                None => Growth::Linear,
+            };
             let base = base[&name];
             let small = small[&name];
             let line = format!(
@@ -284,7 +299,7 @@ fn check(family: &str) {
                 base.allocations, small.allocations, large.allocations, base.bytes, small.bytes, large.bytes
             );
             println!("{line}");
-            if grows_too_fast(base, small, large, is_constant) && !large_sample.capped_commands.contains(&name) {
+            if grows_too_fast(base, small, large, growth) && !large_sample.capped_commands.contains(&name) {
                 failures.push(line);
             }
         }
@@ -318,15 +333,19 @@ fn shapes_of_policies_allocate_in_proportion_to_their_size() {
 
 #[test]
 fn guard_rejects_a_scan_for_one_change_and_a_square_for_all() {
-    let fails = |allocations: fn(usize) -> usize, is_constant: bool| {
+    let fails = |allocations: fn(usize) -> usize, growth: Growth| {
         let [base, small, large] = [BASE, SMALL, LARGE].map(|size| Cost {
             allocations: allocations(size),
             bytes: 1,
         });
-        grows_too_fast(base, small, large, is_constant)
+        grows_too_fast(base, small, large, growth)
     };
-    assert!(!fails(|_| 5_000, true));
-    assert!(fails(|size| 5_000 + 5 * size, true));
-    assert!(!fails(|size| 100_000 + 1_000 * size, false));
-    assert!(fails(|size| 100_000 + 1_000 * size + 20 * size * size, false));
+    assert!(!fails(|_| 5_000, Growth::Constant));
+    assert!(fails(|size| 5_000 + 5 * size, Growth::Constant));
+    assert!(!fails(|size| 100_000 + 1_000 * size, Growth::Linear));
+    assert!(fails(|size| 100_000 + 1_000 * size + 20 * size * size, Growth::Linear));
+    assert!(fails(
+        |size| 2_000 + 100 * size + 15 * size * size,
+        Growth::LinearInSteps
+    ));
 }
