@@ -159,7 +159,7 @@ fn drains_between(before: &PipelineOutput, after: &PipelineOutput, served: &BTre
                 "Envoy drains {noun} {} after a change, and closes the open connections after the drain time",
                 list(&listeners, "and")
             );
-            if after.slot_inputs(ir_key).is_err() {
+            if after.try_slot_inputs(ir_key).is_err() {
                 note.push_str(". The Gateway has no filter slots; `kubectl gateway explain` says why");
             }
             drains.push(ListenerDrain {

@@ -55,7 +55,7 @@ fn predicted_in_fleet(
     // A patch that isn't applied, or another version of Envoy, can end the slots of an unchanged table. A backend without
     // endpoints can rename its credential.
     let is_changed = !old.table.has_versions_of(&new.table)
-        || before.slot_inputs(ir_key).is_ok() != after.slot_inputs(ir_key).is_ok()
+        || before.try_slot_inputs(ir_key).is_ok() != after.try_slot_inputs(ir_key).is_ok()
         || old_inputs.recipients.of_fleet(ir_key) != new_inputs.recipients.of_fleet(ir_key);
     let mut cache = WireCache::default();
     if is_changed

@@ -107,7 +107,7 @@ impl PipelineOutput {
             }
             cache.keep_usual_names();
         }
-        cache.set_slot_inputs(self.slot_inputs(ir_key).ok().map(Arc::new));
+        cache.set_slot_inputs(self.slot_inputs(ir_key).map(Arc::new));
         let mut wire = cache.update_with(&snapshot.table, needed_scope(&readers), &bootstrap_text(infra));
         if !readers.is_empty() {
             wire.readers = readers.into();
@@ -115,13 +115,19 @@ impl PipelineOutput {
         Some(wire)
     }
 
-    /// What the filter slots of the fleet `ir_key` are made from. Only the agent's server can fill them, so a caller that
-    /// sets no runtime flags gets none.
+    /// What the filter slots of the fleet `ir_key` are made from, if it has any. Only the agent's server can fill them, so a
+    /// caller that sets no runtime flags gets none.
+    #[doc(hidden)]
+    pub fn slot_inputs(&self, ir_key: &str) -> Option<SlotInputs> {
+        self.try_slot_inputs(ir_key).ok()
+    }
+
+    /// Like [`Self::slot_inputs`], with the cause if there are none.
     ///
     /// # Errors
     /// When the fleet has no slots.
     #[doc(hidden)]
-    pub fn slot_inputs(&self, ir_key: &str) -> Result<SlotInputs, NoSlots> {
+    pub fn try_slot_inputs(&self, ir_key: &str) -> Result<SlotInputs, NoSlots> {
         let flags = self.resources.runtime_flags().ok_or(NoSlots::NotServed)?;
         let ir = self.translation.xds.get(ir_key).ok_or(NoSlots::NotServed)?;
         let version = self.envoy_version(ir_key);

@@ -33,8 +33,8 @@ pub(crate) fn findings(current: &ExplainContext<'_>, proposed: &ExplainContext<'
             findings.push(finding(proposed, cut, Closing::ProcessorIsReplaced));
         }
         if current.is_of_agent()
-            && current.outcome.slot_inputs(&ir_key).is_ok()
-            && let Err(cause) = proposed.outcome.slot_inputs(&ir_key)
+            && current.outcome.try_slot_inputs(&ir_key).is_ok()
+            && let Err(cause) = proposed.outcome.try_slot_inputs(&ir_key)
         {
             findings.extend(ended_slots(proposed, &ir_key, cause));
         }

@@ -631,10 +631,10 @@ fn log_filter_slots(before: Option<&PipelineOutput>, after: &PipelineOutput) {
             continue;
         }
         let old_cause = match before {
-            Some(before) if old_ir.is_some() => before.slot_inputs(key).err(),
+            Some(before) if old_ir.is_some() => before.try_slot_inputs(key).err(),
             _ => None,
         };
-        match after.slot_inputs(key).err() {
+        match after.try_slot_inputs(key).err() {
             cause if cause == old_cause => {}
             Some(cause) => {
                 info!(ir_key = %key, %cause, "the fleet has no filter slots, so most edits of a policy drain a listener");

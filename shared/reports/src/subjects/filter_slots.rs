@@ -25,7 +25,7 @@ fn describe_slots(context: &ExplainContext<'_>, ir_key: &str) -> Vec<Fact> {
     if !context.is_of_agent() || ir.is_none_or(|ir| ir.http.is_empty()) {
         return Vec::new();
     }
-    match context.outcome.slot_inputs(ir_key) {
+    match context.outcome.try_slot_inputs(ir_key) {
         Ok(_) => with_slots(context, ir_key),
         Err(NoSlots::NotServed) => Vec::new(),
         Err(cause) => {
