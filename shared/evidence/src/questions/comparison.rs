@@ -106,9 +106,11 @@ impl TrafficJudge {
             let later = outcome_share(key, after);
             let is_far_higher =
                 later.fraction() >= earlier.fraction() + MIN_GAIN && later.odds() >= 3.0 * earlier.odds();
+            let expected = ExpectedCounts::new(earlier, earlier_seconds, seconds);
             let is_scan = key.cause != Cause::RateLimited
                 && (self.ignores_extra_requests || later.fraction() < HARMLESS_EXTRA)
-                && ExpectedCounts::new(earlier, earlier_seconds, seconds).is_exceeded_only_by_part(earlier, later);
+                && expected.is_exceeded_only_by_part(earlier, later)
+                && !expected.is_rest_missing(later);
             if is_far_higher && !is_scan && later.evidence_above(earlier) >= evidence {
                 regressions.push(regression(Some(key), earlier.part.estimated, later.part.estimated));
             }
@@ -222,9 +224,10 @@ mod tests {
         };
         let judge = TrafficJudge::of_gate(1, 300);
         assert_eq!(judge.compare(&with(200, 3), &with(200, 150)), Comparison::NoWorse);
-        assert!(matches!(
-            judge.compare(&with(200, 3), &with(100, 100)),
-            Comparison::Worse(_)
-        ));
+        // The second period also has more requests than before.
+        for after in [with(100, 100), with(135, 135)] {
+            let comparison = judge.compare(&with(200, 3), &after);
+            assert!(matches!(comparison, Comparison::Worse(_)), "{after:?}");
+        }
     }
 }

@@ -206,7 +206,7 @@ impl Series<'_> {
             is_intermittent: episode.longest_lull > 0,
             end: episode.end,
             is_extra_traffic: expected.is_exceeded_only_by_part(before, after),
-            has_displaced_others: (after.rest.estimated as f64) < expected.rest - expected.noise,
+            has_displaced_others: expected.is_rest_missing(after),
             fraction: after.fraction(),
             evidence,
         })
@@ -295,6 +295,11 @@ impl ExpectedCounts {
         let added = after.total() as f64 - self.total;
         let excess = after.total() as f64 * (after.fraction() - before.fraction());
         added >= self.noise.max(excess / 2.0) && added <= 1.5 * excess + self.noise
+    }
+
+    /// Whether `after` has fewer of the other requests than chance explains.
+    pub(super) fn is_rest_missing(&self, after: Share) -> bool {
+        (after.rest.estimated as f64) < self.rest - self.noise
     }
 }
 
