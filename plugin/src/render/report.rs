@@ -1,8 +1,7 @@
 //! Renders one report: the verdict with its cause and its fixes, and then the five layers.
 
-use gateway_findings::catalogue::{self, FindingType, has_code};
 use gateway_findings::report::{
-    EffectivePolicy, Fact, Finding, GeneratedNames, Layer, LayerName, Report, ReportedObject, Severity, Verdict,
+    EffectivePolicy, Fact, Finding, GeneratedNames, Layer, Report, ReportedObject, Severity, Verdict,
 };
 use gateway_findings::shell::ShellCommand;
 use gateway_findings::words::list;
@@ -27,14 +26,6 @@ const LABEL: usize = 4;
 /// The longest summary that a layer repeats after the headline: one line of a narrow terminal.
 const MAX_REPEATED: usize = 65;
 
-/// The findings about requests that get a refusal. They are remarks if that seems to be intended.
-const TURNED_AWAY: [FindingType; 4] = [
-    catalogue::TOO_LARGE,
-    catalogue::ALL_DENIED,
-    catalogue::NO_SUCCESS,
-    catalogue::PREFLIGHT_REFUSED,
-];
-
 /// The report as text.
 pub fn report(report: &Report, style: &Style, wide: bool) -> String {
     let Report {
@@ -47,7 +38,7 @@ pub fn report(report: &Report, style: &Style, wide: bool) -> String {
         policies,
         source: _,
     } = report;
-    let headline = headline(report);
+    let headline = Headline::of(report);
     let mut page = Page {
         text: String::new(),
         style,
@@ -84,28 +75,8 @@ pub fn repeated_answer(report: &Report, text: &str, style: &Style, height: usize
         style,
         wide: false,
     };
-    page.answer(&headline(report), &report.object, is_starting(report));
+    page.answer(&Headline::of(report), &report.object, is_starting(report));
     Some(page.text)
-}
-
-/// The headline of `report`. A Route that serves may turn many requests away. That is often intended, and so causes no
-/// warning, but it may be what the user asks about.
-fn headline(report: &Report) -> Headline<'_> {
-    let headline = Headline::of(report);
-    if headline.state != ObjectState::Serving || !report.object.kind.ends_with("Route") {
-        return headline;
-    }
-    let traffic = report.layers.iter().filter(|layer| layer.name == LayerName::Warming);
-    let mut findings = traffic.flat_map(|layer| &layer.findings);
-    match findings.find(|finding| finding.acknowledged.is_none() && has_code(finding, &TURNED_AWAY)) {
-        Some(finding) => Headline {
-            predicate: "is serving, but turns requests away",
-            reason: finding.cause.clone(),
-            finding: Some(finding),
-            ..headline
-        },
-        None => headline,
-    }
 }
 
 /// `HTTPRoute shop/cart (generation 7, cart.yaml:1)`; `None` if it would add nothing to the headline.
@@ -467,6 +438,7 @@ impl Page<'_> {
 #[cfg(test)]
 mod tests {
     use gateway_findings::catalogue as findings;
+    use gateway_findings::report::LayerName;
 
     use super::super::snapshots::{check, check_wide, documents};
     use super::*;

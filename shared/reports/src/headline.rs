@@ -8,6 +8,14 @@ use gateway_findings::report::{Finding, Layer, LayerCode, LayerName, Report, Rep
 use crate::starting;
 use crate::status::{ObjectState, acknowledged_note, state_of};
 
+/// The findings about requests that get a refusal. They are remarks if that seems to be intended.
+const TURNED_AWAY: [FindingType; 4] = [
+    catalogue::TOO_LARGE,
+    catalogue::ALL_DENIED,
+    catalogue::NO_SUCCESS,
+    catalogue::PREFLIGHT_REFUSED,
+];
+
 /// The parts of `HTTPRoute shop/cart is slow since 14:02: the median rose from 12 ms to 4.1 s`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Headline<'r> {
@@ -19,7 +27,7 @@ pub struct Headline<'r> {
     pub reason: String,
     /// The layer that decides the state.
     pub layer: Option<&'r Layer>,
-    /// The finding of that layer whose cause is the reason. It has the time, the changes before it, and the fixes.
+    /// The finding whose cause is the reason. It has the time, the changes before it, and the fixes.
     pub finding: Option<&'r Finding>,
 }
 
@@ -30,7 +38,8 @@ impl<'r> Headline<'r> {
         let (state, layer) = state_of(&report.layers, is_live);
         let finding = match state {
             ObjectState::Broken | ObjectState::Warning | ObjectState::Foreign => layer.and_then(worst_problem),
-            ObjectState::Unknown | ObjectState::Valid | ObjectState::Serving | ObjectState::Unused => None,
+            ObjectState::Serving => refusal_remark(report),
+            ObjectState::Unknown | ObjectState::Valid | ObjectState::Unused => None,
         };
 
         let predicate = predicate(&report.object, state, layer, finding);
@@ -70,6 +79,17 @@ fn worst_problem(layer: &Layer) -> Option<&Finding> {
     (worst.severity <= least).then_some(worst)
 }
 
+/// Why a Route that serves turns many requests away. That is often intended, and so causes no warning, but it may be
+/// what the user asks about.
+fn refusal_remark(report: &Report) -> Option<&Finding> {
+    if !is_route(&report.object) {
+        return None;
+    }
+    let traffic = report.layers.iter().filter(|layer| layer.name == LayerName::Warming);
+    let mut findings = traffic.flat_map(|layer| &layer.findings);
+    findings.find(|finding| finding.acknowledged.is_none() && has_code(finding, &TURNED_AWAY))
+}
+
 fn predicate(
     object: &ReportedObject,
     state: ObjectState,
@@ -89,6 +109,7 @@ fn predicate(
         ObjectState::Unknown => "may not be serving",
         ObjectState::Valid => "is valid, based on files only",
         ObjectState::Serving if is_policy => "is in effect",
+        ObjectState::Serving if finding.is_some() => "is serving, but turns requests away",
         ObjectState::Serving => "is serving",
         ObjectState::Unused => "is unused",
         ObjectState::Foreign => "is not served by this controller",
@@ -108,9 +129,8 @@ fn broken_predicate(object: &ReportedObject, layer: &Layer, finding: Option<&Fin
         return "is stuck";
     }
 
-    let is_route = ExplainKind::parse(&object.kind).is_some_and(|kind| kind.route().is_some());
     // An agent keeps serving the last valid version of a broken file.
-    let is_unattached = is_route && !is_one_of(&[catalogue::FILE_BROKEN]);
+    let is_unattached = is_route(object) && !is_one_of(&[catalogue::FILE_BROKEN]);
     match layer.name {
         LayerName::Attachment if layer.has_code(LayerCode::PartlyAttached) => "is only partly attached",
         LayerName::Attachment if is_unattached => "is not attached",
@@ -136,6 +156,10 @@ fn warning_predicate(object: &ReportedObject, finding: &Finding) -> &'static str
     } else {
         "has a warning"
     }
+}
+
+fn is_route(object: &ReportedObject) -> bool {
+    ExplainKind::parse(&object.kind).is_some_and(|kind| kind.route().is_some())
 }
 
 fn is_layer4_route(object: &ReportedObject) -> bool {

@@ -19,7 +19,8 @@ pub(crate) type Diagnosis = (ObjectState, Option<String>);
 pub(crate) fn agreed(case: &MistakeCase, source: &[&str], stdin: &str) -> Result<Diagnosis, String> {
     let (_, report) = commands::explain(case, source, stdin)?;
     let headline = Headline::of(&report);
-    let diagnosis = (headline.state, headline.finding.map(|finding| finding.code.clone()));
+    let problem = headline.finding.filter(|finding| finding.severity != Severity::Info);
+    let diagnosis = (headline.state, problem.map(|finding| finding.code.clone()));
     let object = report.object.to_string();
     let ensure = |view: &str, shown: Option<Diagnosis>| {
         // No list has an object that doesn't exist, or that can't be parsed.
