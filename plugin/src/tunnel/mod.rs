@@ -488,6 +488,7 @@ mod tests {
     use kube::config::{KubeConfigOptions, Kubeconfig};
 
     use super::*;
+    use crate::installation::fake_cluster;
 
     async fn config(user: &str) -> Config {
         let text = format!(
@@ -498,6 +499,18 @@ mod tests {
         Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default())
             .await
             .unwrap()
+    }
+
+    #[tokio::test]
+    async fn tunnel_without_readable_credentials_fails_with_their_error() {
+        let authority = serde_json::json!({"metadata": {}, "data": {AUTHORITY_KEY: ""}});
+        let mut cluster = fake_cluster::with_handler(move |_| fake_cluster::response(200, authority.to_string()));
+        cluster.credentials_failure = Some(Failure::new(Exit::Undetermined, "the token file is missing"));
+        let failure = open(&cluster, "gateway").await.err().unwrap();
+        assert!(
+            format!("{failure:?}").contains("the token file is missing"),
+            "{failure:?}"
+        );
     }
 
     async fn sent(user: &str, has_certificate: bool) -> Vec<String> {
