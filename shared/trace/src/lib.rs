@@ -406,7 +406,8 @@ fn trace_http_request(
         }
         NormalizedPath::Redirect(path) => {
             let text = "the path has escaped slashes, and is redirected to the unescaped path; to forward it, set \
-                        `spec.path.escapedSlashesAction: KeepUnchanged` in a ClientTrafficPolicy";
+                        `spec.path.escapedSlashesAction: KeepUnchanged` in a ClientTrafficPolicy, but a backend that \
+                        decodes them may then serve paths that another rule protects";
             return trace.with_redirect(307, text, path);
         }
     }
