@@ -11,6 +11,9 @@ use crate::client::LocalRejection;
 use crate::deciding;
 use crate::request::Request;
 
+/// The limit on non-matching routes that are listed: a host can have thousands.
+pub(crate) const MAX_LISTED_ROUTES: usize = 100;
+
 /// Where one request goes, and what answers it.
 #[apply(output_struct!)]
 pub struct Trace {
@@ -466,13 +469,20 @@ impl Trace {
     /// The considered routes of the request's own virtual host.
     #[doc(hidden)]
     pub fn routes_of_host(&self) -> &[RouteCandidate] {
-        self.considered.get(..self.routes).unwrap_or(&self.considered)
+        self.considered.get(..self.listed_of_host()).unwrap_or(&self.considered)
     }
 
     /// The considered routes that match, but belong to a less specific hostname.
     #[doc(hidden)]
     pub fn routes_of_wider_hosts(&self) -> &[RouteCandidate] {
-        self.considered.get(self.routes..).unwrap_or_default()
+        self.considered.get(self.listed_of_host()..).unwrap_or_default()
+    }
+
+    /// How many routes of the request's own virtual host are listed. Beyond the limit, only those that may take it are.
+    fn listed_of_host(&self) -> usize {
+        let last_match = self.considered.iter().rposition(|route| route.taken || route.unsure);
+        let through_last_match = last_match.map_or(0, |index| index + 1);
+        self.routes.min(MAX_LISTED_ROUTES).max(through_last_match)
     }
 
     /// Whether the client gets the intended response: a backend's, or one from Envoy that isn't an error.

@@ -163,6 +163,27 @@ fn route_that_bypasses_the_https_redirect_is_a_warning_unless_that_is_deliberate
 }
 
 #[test]
+fn trace_names_the_hidden_wildcard_route_of_a_host_with_few_or_many_routes() {
+    let wildcard = http_route(
+        "all",
+        &format!("  hostnames: ['*.example.com']\n  rules: [{{{TO_CART}}}]"),
+    );
+    for count in [1, 120] {
+        let mut routes = vec![wildcard.clone()];
+        for number in 0..count {
+            let rule = format!("matches: [{{path: {{value: /page-{number}}}}}], {TO_CART}");
+            let spec = format!("  hostnames: [www.example.com]\n  rules: [{{{rule}}}]");
+            routes.push(http_route(&format!("page-{number}"), &spec));
+        }
+        let trace = printed(
+            &["trace", "http://www.example.com:8080/app"],
+            &[GATEWAY, &routes.join("\n---\n")],
+        );
+        assert!(trace.contains("a Route for a wildcard hostname matches"), "{trace}");
+    }
+}
+
+#[test]
 fn repeated_header_name_in_a_match_is_reported_for_both_route_kinds() {
     let route = checkout(&format!(
         "matches: [{{headers: [{{name: a, value: b}}, {{name: A, value: c}}]}}], {TO_CART}"
