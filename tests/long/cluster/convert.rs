@@ -199,6 +199,8 @@ pub(crate) async fn check_output_fits_the_crds(cluster: &Cluster, namespace: &st
     // The API server publishes the schema of a new CRD some time after it serves the kind.
     for resource in ["gatewayclasses", "gateways", "httproutes", "referencegrants"] {
         wait::within(WAIT_TIMEOUT, resource, async || {
+            // It renews kubectl's cache, which may have an API version of the previous CRDs.
+            kubectl.run(&["api-resources"]).await?;
             kubectl.run(&["explain", resource]).await
         })
         .await?;
