@@ -158,7 +158,9 @@ fn warning_predicate(object: &ReportedObject, finding: &Finding) -> &'static str
     }
 }
 
-fn is_route(object: &ReportedObject) -> bool {
+/// Whether `object` is a Route of the Gateway API.
+#[doc(hidden)]
+pub fn is_route(object: &ReportedObject) -> bool {
     ExplainKind::parse(&object.kind).is_some_and(|kind| kind.route().is_some())
 }
 

@@ -9,7 +9,7 @@ use gateway_graph::Graph;
 use gateway_graph::drawing::{Healthy, simplified};
 use gateway_proto::v1::agent_server::Agent as _;
 use gateway_proto::v1::{ExplainRequest, GraphRequest, Target};
-use gateway_reports::headline::{Headline, is_starting};
+use gateway_reports::headline::{Headline, is_route, is_starting};
 use maud::{Markup, html};
 use serde::Deserialize;
 use tonic::{Code, Status};
@@ -76,10 +76,6 @@ fn graph_to_draw(graph: &Graph, report: &Report) -> Graph {
         }
     }
     drawn
-}
-
-fn is_route(object: &ReportedObject) -> bool {
-    matches!(ExplainKind::parse(&object.kind), Some(ExplainKind::Route(_)))
 }
 
 /// The traffic, changes and failed requests of `target`, or why they are unknown. The rest of the page doesn't depend on them.

@@ -12,7 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use gateway_findings::catalogue::{self, FindingType};
-use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{LayerName, ReportedObject};
 use gateway_findings::words::{count, list};
 use serde::{Deserialize, Serialize};
@@ -23,6 +22,7 @@ pub use self::problems::DistinctProblem;
 pub use self::ranking::{FailedRequests, RowRank};
 use crate::facts::ExplainContext;
 use crate::filter::Filter;
+use crate::headline::is_route;
 use crate::root_cause::{CauseId, RowCause};
 pub use crate::routing::HostnamesAndBackends;
 use crate::status::{self, ObjectState, StatusList, StatusRow};
@@ -313,7 +313,9 @@ impl GroupedStatus {
         for &row in selected {
             let group = causes.get(&row_id(row)).and_then(|cause| groups.get(&cause.id));
             match group {
-                Some(group) if group.is_one_line() && (is_route(row) || row.object == group.cause.id.culprit) => {
+                Some(group)
+                    if group.is_one_line() && (is_route(&row.object) || row.object == group.cause.id.culprit) =>
+                {
                     if printed.insert(&group.cause.id) {
                         let failures = self.failed_requests_in(&group.rows);
                         let rank = RowRank::new(group.worst, failures, self.is_starting(group.worst));
@@ -359,7 +361,7 @@ impl<'r> CauseGroup<'r> {
         if row.object == cause.id.culprit {
             self.of_culprit = Some(row);
             self.cause = cause;
-        } else if is_route(row) {
+        } else if is_route(&row.object) {
             self.routes.entry(&row.object).or_insert(row);
         }
     }
@@ -426,8 +428,4 @@ fn row_id(row: &StatusRow) -> RowId<'_> {
 
 fn by_id(rows: &[StatusRow]) -> BTreeMap<RowId<'_>, &StatusRow> {
     rows.iter().map(|row| (row_id(row), row)).collect()
-}
-
-fn is_route(row: &StatusRow) -> bool {
-    ExplainKind::parse(&row.object.kind).is_some_and(|kind| kind.route().is_some())
 }

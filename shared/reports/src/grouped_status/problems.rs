@@ -7,7 +7,8 @@ use gateway_findings::catalogue::ROUTES_FAIL;
 use gateway_findings::report::{LayerName, ReportedObject};
 
 use super::ranking::{FailedRequests, RowRank};
-use super::{GroupedStatus, is_route, routing_prefix, row_id};
+use super::{GroupedStatus, routing_prefix, row_id};
+use crate::headline::is_route;
 use crate::root_cause::{CauseId, RowCause};
 use crate::status::{ObjectState, StatusRow};
 
@@ -40,7 +41,7 @@ impl<'s> DistinctProblem<'s> {
     /// The problem of the `rows` with this `cause`. They are in the order of the list.
     fn of_cause(cause: &'s RowCause, rows: &[&'s StatusRow]) -> Option<Self> {
         let worst = rows.iter().copied().min_by_key(|row| row.state)?;
-        let routes: Vec<&StatusRow> = rows.iter().copied().filter(|row| is_route(row)).collect();
+        let routes: Vec<&StatusRow> = rows.iter().copied().filter(|row| is_route(&row.object)).collect();
         let others: BTreeSet<_> = routes.iter().map(|row| &row.object).collect();
         if others.len() > 1 {
             return Some(Self {
@@ -105,7 +106,7 @@ impl GroupedStatus {
     fn problems_by_cause(&self) -> Vec<DistinctProblem<'_>> {
         let mut rows: Vec<&StatusRow> = self.list.items.iter().collect();
         rows.retain(|row| row.state <= ObjectState::Unknown);
-        let is_failing_route = |row: &&StatusRow| is_route(row) && row.state <= ObjectState::Warning;
+        let is_failing_route = |row: &&StatusRow| is_route(&row.object) && row.state <= ObjectState::Warning;
         let failing: Vec<&StatusRow> = self.list.items.iter().filter(is_failing_route).collect();
         let with_traffic = failing.iter().filter(|row| row.layer == Some(LayerName::Warming));
         let their_parents: BTreeSet<&str> = with_traffic.filter_map(|row| row.parent.split(':').next()).collect();

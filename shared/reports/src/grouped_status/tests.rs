@@ -1,7 +1,7 @@
 //! The lines for rows that share a cause.
 
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_findings::query::ExplainQuery;
+use gateway_findings::query::{ExplainKind, ExplainQuery};
 use gateway_fixtures::{translate, with_class};
 use gateway_resources::decode;
 
