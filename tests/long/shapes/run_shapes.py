@@ -6,37 +6,43 @@ import sys
 import tempfile
 from pathlib import Path
 
+from file_forms import FORMS, SHAPES_IN_EACH_FORM
 from gateway_testing.agent import LoadError
 from gateway_testing.machine import raise_file_limit
 from gateway_testing.shapes.catalog import FAMILIES, SHAPES
 from gateway_testing.shapes.growth import is_constant
 from gateway_testing.shapes.model import Shape
-from shape_costs import Binaries, Costs, ShapeError, agent_costs, plugin_costs
+from shape_costs import Binaries, Costs, ShapeError, agent_costs, form_costs, plugin_costs
 
 GROWTH = 15
 # One change also copies and sends lists that grow, such as a route configuration.
 GROWTH_OF_ONE_CHANGE = 3
 NOISE_SECONDS = 0.01
+# A scan of text is so fast that it shows only with this many times the items.
+FORM_SCALE = 5
 
 
-def measure(arguments: argparse.Namespace, shape: Shape, size: int) -> Costs:
+def measure(arguments: argparse.Namespace, shape: Shape, form: str | None, size: int) -> Costs:
     binaries = Binaries(arguments.binaries.resolve(), arguments.envoy.resolve())
     with tempfile.TemporaryDirectory() as folder:
+        if form:
+            costs = form_costs(binaries, shape, FORM_SCALE * size, FORMS[form], Path(folder))
+            return {f"{command}, {form}": seconds for command, seconds in costs.items()}
         costs = plugin_costs(binaries, shape, size, Path(folder))
         if not arguments.plugin_only:
             costs |= asyncio.run(agent_costs(binaries, shape, size, Path(folder)))
     return costs
 
 
-def check(arguments: argparse.Namespace, shape: Shape) -> list[str]:
-    """Prints the rows of the shape, and returns those that grow too fast."""
-    small = measure(arguments, shape, arguments.size)
-    large = measure(arguments, shape, 10 * arguments.size)
+def check(arguments: argparse.Namespace, shape: Shape, form: str | None) -> list[str]:
+    """Prints the rows of the shape, or of one form of its files, and returns those that grow too fast."""
+    small = measure(arguments, shape, form, arguments.size)
+    large = measure(arguments, shape, form, 10 * arguments.size)
     constant = {change.name for change in shape.changes(arguments.size) if is_constant(shape, change)}
     failures = []
     for name, seconds in large.items():
         limit = GROWTH_OF_ONE_CHANGE if name in constant else GROWTH
-        row = f"{shape.name:30}{name:36}{small[name] * 1e3:9.1f}{seconds * 1e3:10.1f}{seconds / small[name]:8.1f}"
+        row = f"{shape.name:30}{name:38}{small[name] * 1e3:9.1f}{seconds * 1e3:10.1f}{seconds / small[name]:8.1f}"
         if seconds > limit * small[name] + NOISE_SECONDS:
             row += f"  above {limit}"
             failures.append(row)
@@ -44,11 +50,25 @@ def check(arguments: argparse.Namespace, shape: Shape) -> list[str]:
     return failures
 
 
+def select(names: list[str]) -> list[tuple[Shape, str | None]]:
+    """The shapes to measure, each with the form of its files if it is not the usual one."""
+    selected: list[tuple[Shape, str | None]] = []
+    for name in names:
+        if name == "forms":
+            selected += [(SHAPES[shape], form) for shape in SHAPES_IN_EACH_FORM for form in FORMS]
+        else:
+            selected += [(shape, None) for shape in FAMILIES.get(name) or [SHAPES[name]]]
+    return selected
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--binaries", type=Path, required=True, help="the directory of the agent and the plugin")
     parser.add_argument("--envoy", type=Path, required=True)
-    parser.add_argument("--only", nargs="+", choices=[*SHAPES, *FAMILIES], metavar="NAME", help="shapes or families")
+    groups = [*FAMILIES, "forms"]
+    parser.add_argument(
+        "--only", nargs="+", choices=[*SHAPES, *groups], metavar="NAME", help="shapes, families or `forms`"
+    )
     parser.add_argument("--size", type=int, default=200, help="the smaller number of items [default: 200]")
     parser.add_argument("--plugin-only", action="store_true", help="start no agent")
     arguments = parser.parse_args()
@@ -56,14 +76,13 @@ def main() -> None:
         parser.error("--size must be at least 5")
     raise_file_limit()
 
-    shapes = [shape for name in arguments.only or FAMILIES for shape in FAMILIES.get(name) or [SHAPES[name]]]
-    print(f"{'CPU time in ms':66}{arguments.size:9}{10 * arguments.size:10}{'growth':>8}")
+    print(f"{'CPU time in ms':68}{arguments.size:9}{10 * arguments.size:10}{'growth':>8}")
     failures = []
-    for shape in shapes:
+    for shape, form in select(arguments.only or groups):
         try:
-            failures += check(arguments, shape)
+            failures += check(arguments, shape, form)
         except (ShapeError, LoadError) as error:
-            failures.append(f"{shape.name}: {error}")
+            failures.append(f"{shape.name}, {form}: {error}" if form else f"{shape.name}: {error}")
             print(failures[-1], flush=True)
     if failures:
         sys.exit("\n".join(["error: these failed:", *failures]))

@@ -10,6 +10,7 @@ from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
 
+from file_forms import Form, write_form
 from gateway_testing import manifests
 from gateway_testing.agent import Agent, Api, Profile, rejections
 from gateway_testing.data import Json
@@ -62,11 +63,21 @@ def run_plugin(binaries: Binaries, *words: str | Path) -> tuple[str, float]:
 def plugin_costs(binaries: Binaries, shape: Shape, size: int, folder: Path) -> Costs:
     file = folder / "shape.yaml"
     file.write_text(manifests.text([CONFIGURATION, *shape.objects(size)]))
-    output, status = run_plugin(binaries, "status", "-A", "-f", file, "-o", "json")
+    return command_costs(binaries, shape, size, file)
+
+
+def form_costs(binaries: Binaries, shape: Shape, size: int, form: Form, folder: Path) -> Costs:
+    write_form(form, [CONFIGURATION, *shape.objects(size)], folder)
+    return command_costs(binaries, shape, size, folder)
+
+
+def command_costs(binaries: Binaries, shape: Shape, size: int, path: Path) -> Costs:
+    """The costs of the commands that read the shape from a file or a folder."""
+    output, status = run_plugin(binaries, "status", "-A", "-f", path, "-o", "json")
     rows = Counter(f"{row['object']['kind']} {row.get('code', row['state'])}" for row in json.loads(output)["items"])
     if dict(rows) != shape.rows(size):
         raise ShapeError(f"`status -A -f` has the rows {dict(rows)}, not {shape.rows(size)}")
-    _, analysis = run_plugin(binaries, "analyze", "-f", file)
+    _, analysis = run_plugin(binaries, "analyze", "-f", path)
     return {"status -A -f": status, "analyze": analysis}
 
 

@@ -10,6 +10,7 @@ use gateway_agent_history::journal::Journal;
 use gateway_api::any_object::AnyObject;
 use gateway_api::config::Config;
 use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_documents::reading;
 use gateway_evidence::live::LiveEvidence;
 use gateway_fixtures::fleet_that_serves;
 use gateway_pipeline::{self as pipeline, Cache, PipelineOutput};
@@ -198,8 +199,7 @@ fn measure_diff(sample: &Sample, translator: &Translator, costs: &mut Costs) {
 }
 
 fn measure_agent(sample: &Sample, costs: &mut Costs) {
-    let file: EnvoyGateway =
-        serde_json::from_value(json!({"extensionApis": sample.configuration["extensionApis"]})).unwrap();
+    let file: EnvoyGateway = reading::read(&json!({"extensionApis": sample.configuration["extensionApis"]})).unwrap();
     let config = Config::new(&file);
     let first_objects = objects(&sample.manifests);
     let (mut translator, cost) = counted(|| Translator::start(config, first_objects));

@@ -87,6 +87,8 @@ struct TypeMeta {
 /// The location of the object being read.
 struct ObjectLocation<'a> {
     document: &'a YamlDocument<'a>,
+    /// The line of the document's first content. The items of a list share it.
+    first_line: usize,
     /// Path to the object inside its document: empty, or `items[3]`.
     path: String,
     /// The object as findings name it, such as `HTTPRoute shop/checkout`; `None` until its kind is read.
@@ -123,6 +125,7 @@ impl FileDecoder<'_> {
                 let mut lines = None;
                 let location = ObjectLocation {
                     document,
+                    first_line: first_line(document),
                     path: String::new(),
                     identity: None,
                     lines: &mut lines,
@@ -146,10 +149,12 @@ impl FileDecoder<'_> {
     /// Reports a document that can't be parsed. If it is a policy, enough of it is kept for its targets to fail closed.
     fn report_syntax_error(&mut self, document: &YamlDocument<'_>, finding: ManifestFinding) {
         if let Some(policy) = salvage::policy(document.text, &finding) {
-            let refused = vec![finding.clone()];
-            self.decoded
-                .objects
-                .push(decoded_object(policy.into(), document, refused));
+            self.decoded.objects.push(DecodedObject {
+                object: policy.into(),
+                line: first_line(document),
+                document: document.index,
+                refused: vec![finding.clone()],
+            });
         }
         self.decoded.errors.push(finding);
     }
@@ -212,6 +217,7 @@ impl FileDecoder<'_> {
         for (index, item) in items.into_iter().enumerate() {
             let item_location = ObjectLocation {
                 document: location.document,
+                first_line: location.first_line,
                 path: format!("{items_path}[{index}]"),
                 identity: None,
                 lines: &mut *location.lines,
@@ -321,7 +327,7 @@ impl FileDecoder<'_> {
         };
 
         if let Some(object) = extension_object(type_meta, map) {
-            let object = decoded_object(object.into(), location.document, Vec::new());
+            let object = decoded_object(object.into(), location, Vec::new());
             self.decoded.foreign.push((object, finding.clone()));
         }
 
@@ -435,9 +441,7 @@ impl FileDecoder<'_> {
             let message = "the object has no name; set metadata.name".to_owned();
             return self.error(location, "metadata", message);
         }
-        self.decoded
-            .objects
-            .push(decoded_object(object, location.document, refused));
+        self.decoded.objects.push(decoded_object(object, location, refused));
     }
 
     /// Reads a configuration of the control plane.
@@ -455,17 +459,17 @@ impl FileDecoder<'_> {
         };
 
         self.decoded.configurations.push(FoundConfig {
-            line: first_line(document),
+            line: location.first_line,
             read: config::read(Value::Mapping(map), &finding),
         });
     }
 }
 
-fn decoded_object(object: AnyObject, document: &YamlDocument<'_>, refused: Vec<ManifestFinding>) -> DecodedObject {
+fn decoded_object(object: AnyObject, location: &ObjectLocation<'_>, refused: Vec<ManifestFinding>) -> DecodedObject {
     DecodedObject {
         object,
-        line: first_line(document),
-        document: document.index,
+        line: location.first_line,
+        document: location.document.index,
         refused,
     }
 }
@@ -574,7 +578,7 @@ fn identity_of(kind: &str, map: &Mapping) -> String {
     }
 }
 
-/// The line of the first content of a document.
+/// The line of the first content of a document. It reads that whole line, which is all of a compact JSON list.
 fn first_line(document: &YamlDocument<'_>) -> usize {
     let skipped = document.text.lines().take_while(|line| {
         let line = line.trim_start();
