@@ -7,7 +7,6 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use gateway_proto::v1::StatusRequest;
-use gateway_proto::v1::agent_server::Agent as _;
 use gateway_reports::grouped_status::GroupedStatus;
 use maud::html;
 use serde::de::DeserializeOwned;

@@ -10,7 +10,6 @@ use gateway_graph::{Graph, Node, Tier};
 use gateway_inspect::timeline::Timeline;
 use gateway_inspect::traffic::Unit;
 use gateway_proto::v1::GraphRequest;
-use gateway_proto::v1::agent_server::Agent as _;
 use maud::{Markup, PreEscaped, html};
 use serde::Deserialize;
 

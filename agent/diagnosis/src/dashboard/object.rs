@@ -7,7 +7,6 @@ use gateway_findings::report::{
 };
 use gateway_graph::Graph;
 use gateway_graph::drawing::{Healthy, simplified};
-use gateway_proto::v1::agent_server::Agent as _;
 use gateway_proto::v1::{ExplainRequest, GraphRequest, Target};
 use gateway_reports::headline::{Headline, is_route, is_starting};
 use maud::{Markup, html};

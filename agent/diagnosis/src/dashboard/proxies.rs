@@ -2,7 +2,6 @@
 
 use gateway_findings::words::age;
 use gateway_proto::v1::ProxiesRequest;
-use gateway_proto::v1::agent_server::Agent as _;
 use gateway_reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState, ServedType};
 use maud::{Markup, html};
 

@@ -2,7 +2,6 @@
 
 use axum::body::Bytes;
 use gateway_proto::v1::TraceRequest;
-use gateway_proto::v1::agent_server::Agent as _;
 use gateway_trace::report::{Rating, RouteCandidate, Trace, TracedBackend};
 use gateway_trace::request::Request;
 use maud::{Markup, html};

@@ -48,6 +48,7 @@ use crate::access::{Access, Requester, fleets, listing, names, tracing};
 use crate::evidence::EvidenceSources;
 use crate::evidence::live::ProbeClient;
 use crate::evidence::write_time::WriteTimeSource;
+use crate::query_service::delegation::delegate_methods;
 use crate::query_service::dump;
 use crate::query_service::freshness::FreshnessCheck;
 use crate::query_service::kept_expressions::KeptExpressions;
@@ -301,9 +302,30 @@ impl ExplainService {
     }
 }
 
-#[tonic::async_trait]
+/// The resources of a dump.
+type DumpStream = Pin<Box<dyn Stream<Item = Result<DumpedResource, Status>> + Send>>;
+
 impl Agent for ExplainService {
-    async fn explain(&self, request: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {
+    type DumpStream = DumpStream;
+
+    delegate_methods! { ExplainService:
+        explain(ExplainRequest) -> ExplainResponse;
+        status(StatusRequest) -> StatusResponse;
+        graph(GraphRequest) -> GraphResponse;
+        trace(TraceRequest) -> TraceResponse;
+        send(SendRequest) -> TraceResponse;
+        journey(JourneyRequest) -> JourneyResponse;
+        preview(PreviewRequest) -> PreviewResponse;
+        proxies(ProxiesRequest) -> ProxiesResponse;
+        connected(ConnectedRequest) -> ConnectedResponse;
+        dump(DumpRequest) -> DumpStream;
+        version(VersionRequest) -> VersionResponse;
+    }
+}
+
+/// The methods of the API.
+impl ExplainService {
+    pub(crate) async fn explain(&self, request: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {
         let wants_status = request.metadata().contains_key(WITH_STATUS_METADATA);
         let (requester, message) = self.receive(request).await?;
         let ExplainRequest {
@@ -354,7 +376,7 @@ impl Agent for ExplainService {
         }))
     }
 
-    async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
+    pub(crate) async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         let (requester, message) = self.receive(request).await?;
         let StatusRequest {
             targets,
@@ -383,7 +405,7 @@ impl Agent for ExplainService {
         Ok(Response::new(StatusResponse { list: json(&grouped)? }))
     }
 
-    async fn graph(&self, request: Request<GraphRequest>) -> Result<Response<GraphResponse>, Status> {
+    pub(crate) async fn graph(&self, request: Request<GraphRequest>) -> Result<Response<GraphResponse>, Status> {
         let (requester, message) = self.receive(request).await?;
         let GraphRequest {
             targets,
@@ -420,7 +442,7 @@ impl Agent for ExplainService {
         Ok(Response::new(GraphResponse { graph: json(&graph)? }))
     }
 
-    async fn trace(&self, request: Request<TraceRequest>) -> Result<Response<TraceResponse>, Status> {
+    pub(crate) async fn trace(&self, request: Request<TraceRequest>) -> Result<Response<TraceResponse>, Status> {
         let (requester, message) = self.receive(request).await?;
         let mut query = TraceQuery::read(message)?;
         let trace = self.trace_request(&requester, &mut query, Vec::new()).await?;
@@ -519,7 +541,7 @@ impl Agent for ExplainService {
         }))
     }
 
-    async fn proxies(&self, request: Request<ProxiesRequest>) -> Result<Response<ProxiesResponse>, Status> {
+    pub(crate) async fn proxies(&self, request: Request<ProxiesRequest>) -> Result<Response<ProxiesResponse>, Status> {
         let (requester, ProxiesRequest { gateway, selector }) = self.receive(request).await?;
         let gateways = proxies::GatewaySelector::read(&gateway, &selector).map_err(Status::invalid_argument)?;
         if let Some(gateway) = gateways.named() {
@@ -585,9 +607,7 @@ impl Agent for ExplainService {
         }))
     }
 
-    type DumpStream = Pin<Box<dyn Stream<Item = Result<DumpedResource, Status>> + Send>>;
-
-    async fn dump(&self, request: Request<DumpRequest>) -> Result<Response<Self::DumpStream>, Status> {
+    async fn dump(&self, request: Request<DumpRequest>) -> Result<Response<DumpStream>, Status> {
         let (requester, DumpRequest { ir_key, type_urls }) = self.receive(request).await?;
         requester.require(&RbacPermission::list_all_secrets()).await?;
         let kinds = resource_types(&type_urls)?;

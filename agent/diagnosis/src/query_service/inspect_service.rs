@@ -35,6 +35,7 @@ use tokio::time::{Interval, MissedTickBehavior};
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
+use super::delegation::delegate_methods;
 use super::explain_service::{ExplainService, REQUEST_LIMIT, evidence_scope, json, object_query, with_explain_context};
 use super::limits::check_cancellation;
 use crate::access::authorization::RbacPermission;
@@ -282,8 +283,25 @@ fn resource_types(labels: &[String]) -> Result<Vec<ResourceType>, Status> {
     Ok(kinds)
 }
 
-#[tonic::async_trait]
 impl Inspect for InspectService {
+    type TrafficStream = ResponseStream<TrafficResponse>;
+    type LogsStream = ResponseStream<LogsResponse>;
+
+    delegate_methods! { InspectService:
+        configuration(ConfigurationRequest) -> ConfigurationResponse;
+        timeline(TimelineRequest) -> TimelineResponse;
+        observe(ObserveRequest) -> ObserveResponse;
+        traffic(TrafficRequest) -> ResponseStream<TrafficResponse>;
+        resources(ResourcesRequest) -> ResourcesResponse;
+        bootstrap(BootstrapRequest) -> BootstrapResponse;
+        representation(RepresentationRequest) -> RepresentationResponse;
+        logs(LogsRequest) -> ResponseStream<LogsResponse>;
+        log_levels(LogLevelsRequest) -> LogLevelsResponse;
+    }
+}
+
+/// The methods of the API.
+impl InspectService {
     async fn configuration(
         &self,
         request: Request<ConfigurationRequest>,
@@ -311,9 +329,10 @@ impl Inspect for InspectService {
         Ok(Response::new(self.explain_service.observe(request).await?))
     }
 
-    type TrafficStream = ResponseStream<TrafficResponse>;
-
-    async fn traffic(&self, request: Request<TrafficRequest>) -> Result<Response<Self::TrafficStream>, Status> {
+    async fn traffic(
+        &self,
+        request: Request<TrafficRequest>,
+    ) -> Result<Response<ResponseStream<TrafficResponse>>, Status> {
         let (requester, TrafficRequest { target, milliseconds }) = self.explain_service.receive(request).await?;
         let target = match &target {
             Some(target) => Some(self.resolve_target(target, &requester).await?),
@@ -436,9 +455,7 @@ impl Inspect for InspectService {
         }))
     }
 
-    type LogsStream = ResponseStream<LogsResponse>;
-
-    async fn logs(&self, request: Request<LogsRequest>) -> Result<Response<Self::LogsStream>, Status> {
+    async fn logs(&self, request: Request<LogsRequest>) -> Result<Response<ResponseStream<LogsResponse>>, Status> {
         let (requester, LogsRequest { target, tail, follow }) = self.explain_service.receive(request).await?;
         let translated = self.explain_service.translated().await?;
         let fleets: Vec<Arc<str>> = match &target {

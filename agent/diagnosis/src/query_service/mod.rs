@@ -1,6 +1,7 @@
 //! Serves the API for `kubectl gateway`: on a host over a Unix socket or in plaintext, in a cluster over TLS to
 //! authenticated callers.
 
+mod delegation;
 mod dump;
 pub mod explain_service;
 pub mod freshness;
