@@ -18,6 +18,7 @@ TOOLS := cargo run --quiet --locked --bin gateway-tools --
 .PHONY: demo test-fast test lint generate
 
 demo: ## Serve examples/quickstart with Envoy and explain two routes
+	@echo "The first run compiles for about 8 minutes on 2 cores. Later runs take seconds."
 	@hack/check-tools.sh demo
 	@envoy=$$(hack/tools.py get envoy) && \
 	cargo build --locked --bin gateway-agent --bin kubectl-gateway --bin demo && \
@@ -30,6 +31,7 @@ test-fast: ## Run the tests from manifests to xDS and reports; needs no Envoy or
 	$(THREADS) cargo test --quiet --locked --workspace $(OTHER_CRATES:%=--exclude %) --lib --test pipeline $(ONLY)
 
 test: ## Run all tests that need no golden cases or cluster; gets their tools into .envoy/ ([ONLY=cors])
+	@echo "All tests take about 15 minutes on 2 cores, and the first run also compiles them. For a quick check, run make test-fast."
 	@hack/check-tools.sh test
 	@hack/nextest.sh --profile timed $(ONLY)
 	@echo "not run: golden cases (make score), generated files (make crds fields schemas protos), tests that need root or a cluster (make test-root test-cluster)"
@@ -37,6 +39,7 @@ test: ## Run all tests that need no golden cases or cluster; gets their tools in
 lint: lint-scripts lint-wording lint-workflows deny ## Check formatting, lints, wording and licenses; warnings are errors
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets --locked -- -D warnings
+	cargo clippy --workspace --test cluster --locked -- -D warnings
 	tests/long/fuzz/lint.sh
 
 generate: ## Write all generated files: protobuf code, CRDs, schemas, Envoy's descriptors, chart tables and reference pages
@@ -45,10 +48,17 @@ generate: ## Write all generated files: protobuf code, CRDs, schemas, Envoy's de
 	  cli_reference_page findings_page documented_json_schema
 
 ##@ Set up and build
-.PHONY: help setup build size image release docs
+.PHONY: help help-all setup build size image release docs
 
-help: ## List the targets
-	@awk -F ':.*## ' '/^##@ / { print gap substr($$0, 5); gap = "\n" } /^[a-z0-9-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+# Prints the targets of the first `sections` sections of this file, or of all.
+LIST_TARGETS := awk -F ':.*\#\# ' '/^\#\#@ / { if (sections && ++seen > sections) exit; print gap substr($$0, 5); gap = "\n" } \
+	/^[a-z0-9-]+:.*\#\# / { printf "  %-18s %s\n", $$1, $$2 }'
+
+help: ## List these targets
+	@$(LIST_TARGETS) sections=2 $(MAKEFILE_LIST)
+
+help-all: ## Also list the long tests, the benchmarks, and the parts of these targets
+	@$(LIST_TARGETS) $(MAKEFILE_LIST)
 
 setup: ## Install the Debian packages that can't go into the checkout; needs root or sudo ([FOR="test cluster platforms"])
 	hack/setup.sh $(or $(FOR),test)
@@ -83,8 +93,8 @@ trees: ## Test the plugin's reading of generated trees against the real kustomiz
 	@TREES=$(or $(TREES),200) FIRST_SEED=$(or $(FIRST_SEED),1) \
 	hack/nextest.sh --test integration --filterset 'test(/^trees::.*generated/)'
 
-flux-trees: ## Test the reading of generated Flux trees and variables against the Flux CLI ([SEEDS=200])
-	@FLUX_SEEDS=$(or $(SEEDS),200) hack/nextest.sh --test integration trees::flux::real_tool::generated
+flux-trees: ## Test the reading of generated Flux trees and variables against the Flux CLI ([SEEDS=200] [FIRST_SEED=0])
+	@FLUX_SEEDS=$(or $(SEEDS),200) FIRST_SEED=$(or $(FIRST_SEED),0) hack/nextest.sh --test integration trees::flux::real_tool::generated
 
 slowest: ## List the slowest tests of the last `make test` ([COUNT=30])
 	@hack/tools.py slowest $(or $(COUNT),30)
@@ -220,7 +230,7 @@ ingress-samples: ## Test the conversion of real Ingresses against our model, and
 ##@ Long tests in a cluster
 .PHONY: test-cluster test-hardened test-ipv6 migration-peer test-migration chaos conformance
 
-test-cluster: .venv/testing ## Run the cluster tests in a local cluster, or in the cluster in KUBECONFIG ([ONLY="NAME …"], [ONLY=--quick] or [ONLY=--long])
+test-cluster: .venv/testing ## Run the cluster tests in a local cluster, or in the cluster in KUBECONFIG ([ONLY="NAME …"], [ONLY=--short], [ONLY=--quick] or [ONLY=--long])
 	hack/test-cluster.sh $(ONLY)
 
 test-hardened: ## Test the README's installation in a local cluster with a private registry, a firewall, random user IDs and managed CRDs

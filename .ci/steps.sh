@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# The steps of CI. .ci/run runs them by phase on one machine, and hack/workflows/check.sh by job on GitHub.
+# The steps of CI. .ci/run runs them by phase on one machine, and hack/workflows/check.sh by job on GitHub. Only
+# check.sh runs the nightly steps.
 
 # A test that can't get its tool fails the run.
 export REQUIRE_TOOLS=1
@@ -18,26 +19,25 @@ each_step() {
   "$1" beside      -            "test tools"              hack/tools.py get-test-tools
   "$1" beside      docs         "docs"                    make docs test-docs
   "$1" beside      score        "golden cases"            score
-  "$1" beside      packaging    "packaging"               make test-release
-  "$1" beside      packaging    "krew"                    make test-krew
   "$1" beside      lint         "protobuf code"           vendored_protos
 
-  "$1" traffic     cluster      "cluster"                 cluster_tests --quick
+  "$1" traffic     cluster      "cluster"                 cluster_tests --short
   "$1" traffic     test         "tests"                   make test
   "$1" traffic     test         "slowest tests"           make slowest
   "$1" traffic     test         "tests as root"           as_root make test-root
-  "$1" traffic     test         "feature pairs"           make feature-pairs
-  "$1" traffic     test         "protections"             make protections
-  "$1" traffic     test         "edits"                   make edits-sample
-  "$1" traffic     test         "wire"                    make wire-sample
-  "$1" traffic     test         "ingress-nginx"           make ingress-nginx
 
-  "$1" validation  test         "values"                  make values VALUES="--count 200"
-  "$1" validation  score        "Envoy accepts"           envoy_accepts 100
-  "$1" validation  test         "Ingress samples"         ingress_samples
-
-  "$1" full-beside mutants      "more mutants"            envoy_accepts 400
+  "$1" full-beside packaging    "packaging"               make test-release
+  "$1" full-beside packaging    "krew"                    make test-krew
+  "$1" full-beside mutants      "Envoy accepts"           envoy_accepts --mutants 400
+  "$1" full-beside samples      "values"                  make values VALUES="--count 200"
+  "$1" full-beside samples      "Ingress samples"         ingress_samples
   "$1" full-beside released-api "released API"            make released-api
+  "$1" full        cluster-quick "quick cluster tests"    cluster_tests --quick
+  "$1" full        samples      "feature pairs"           make feature-pairs
+  "$1" full        samples      "protections"             make protections
+  "$1" full        samples      "edits"                   make edits-sample
+  "$1" full        samples      "wire"                    make wire-sample
+  "$1" full        samples      "ingress-nginx"           make ingress-nginx
   "$1" full        limits       "largest objects"         make limits
   "$1" full        cluster-long "long cluster tests"      cluster_tests --long
   "$1" full        cluster-hardened "hardened cluster"    cluster_tests --hardened
@@ -49,7 +49,31 @@ each_step() {
 
   # It downloads more Rust targets with rustup.
   "$1" -           platforms    "platforms"               make check-platforms test-arm64
+
+  # The long suites at their whole length. One that takes a range of seeds begins where the previous night's ended.
+  "$1" nightly nightly-model       "model"         make model FIRST_SEED=$((seed * 100000))
+  "$1" nightly nightly-verdicts    "verdicts"      make verdicts FIRST_SEED=$((seed * 500))
+  "$1" nightly nightly-trees       "trees"         make trees flux-trees FIRST_SEED=$((seed * 200))
+  "$1" nightly nightly-kubeconfigs "kubeconfigs"   make kubeconfigs KUBECONFIGS="--seed $((seed * 1000))"
+  "$1" nightly nightly-pairs       "feature pairs" make feature-pairs-all FEATURE_PAIRS="--seed $seed"
+  "$1" nightly nightly-edits       "edits"         make edits EDITS="--seed $seed"
+  "$1" nightly nightly-mistakes    "mistakes"      make edits-mistakes MISTAKES="--seed $seed"
+  "$1" nightly nightly-wire        "wire"          make wire WIRE="--seed $seed"
+  "$1" nightly nightly-predictions "predictions"   make predictions
+  "$1" nightly nightly-shapes      "shapes"        make shapes
+  "$1" nightly nightly-paging      "paging"        make paging PAGING="--seed $seed"
+  "$1" nightly nightly-paging-day  "paging day"    make paging-day PAGING_DAY="--seed $seed"
+  "$1" nightly nightly-values      "values"        make values VALUES="--seed $seed"
+  "$1" nightly nightly-mutants     "mutants"       envoy_accepts --mutants 1000 --seed "$seed"
+  "$1" nightly nightly-soak        "soak"          make soak SOAK="--seed $seed"
+  "$1" nightly nightly-fuzz        "fuzz"          fuzz_golden_cases --minutes 60 --seed "$seed"
+  "$1" nightly nightly-fuzz-guided "guided fuzz"   make fuzz-guided
+  "$1" nightly nightly-chaos       "chaos"         as_root make chaos CHAOS="--seed $seed"
+  "$1" nightly nightly-conformance "conformance"   as_root make conformance
 }
+
+# It is the number of the day, unless NIGHTLY_SEED repeats an earlier night.
+seed=${NIGHTLY_SEED:-$(($(date +%s) / 86400))}
 
 # The caller's folder for temporary files.
 scratch=${scratch:?}
@@ -83,9 +107,19 @@ score() {
 
 envoy_accepts() {
   if [ -n "$golden_cases" ]; then
-    make envoy-accepts "$golden_cases" ACCEPTS="--mutants $1"
+    make envoy-accepts "$golden_cases" ACCEPTS="$*"
   else
-    not_run "Envoy's validation of the golden cases and $1 mutants: PEER_SOURCE is not set, and $outside/corpus is missing"
+    not_run "Envoy's validation of the golden cases and their mutants: PEER_SOURCE is not set, and $outside/corpus is missing"
+  fi
+}
+
+fuzz_golden_cases() {
+  if [ -n "${PEER_SOURCE:-}" ]; then
+    make corpus "$golden_cases" && make fuzz CORPUS="${CARGO_TARGET_DIR:-target}/golden/cases" FUZZ="$*"
+  elif [ -n "$golden_cases" ]; then
+    make fuzz "$golden_cases" FUZZ="$*"
+  else
+    not_run "the fuzzing of the golden cases: PEER_SOURCE is not set, and $outside/corpus is missing"
   fi
 }
 

@@ -2,9 +2,10 @@
 # The tests in a cluster, from nothing to nothing: brings it up where it isn't, builds, gives it the images, runs the
 # tests inside of it, and takes down what it brought up. Words choose tests by name.
 #
-#   hack/test-cluster.sh [--quick | --long | --hardened] [--no-build] [NAME ...]
+#   hack/test-cluster.sh [--short | --quick | --long | --hardened] [--no-build] [NAME ...]
 #   hack/test-cluster.sh --build-only
 #
+# --short runs the few tests that every change has to pass, and --quick all but the long ones.
 # --hardened runs other tests, in a new local cluster with the restrictions of managed clusters.
 # --build-only needs no cluster. --no-build uses what it built, and does not run Cargo.
 #
@@ -12,17 +13,20 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
+short="install applied served quickstart install_again namespace_user every_command deployment_edited server_side_apply
+  security malformed leader_killed uninstall"
 names=
 length='all()'
 mode=
 export GATEWAY_TEST_HARDENED=
 for word in "$@"; do
   case $word in
+    --short) length='not test(~::long::)' names="$names $short" ;;
     --quick) length='not test(~::long::)' ;;
     --long) length='test(~::long::) + test(/^[0-9]+_(install|quickstart)::/)' ;;
     --hardened) GATEWAY_TEST_HARDENED=yes ;;
     --build-only | --no-build) mode=$word ;;
-    -*) echo "error: unknown flag $word; the flags are --quick, --long, --hardened, --build-only and --no-build" >&2; exit 64 ;;
+    -*) echo "error: unknown flag $word; the flags are --short, --quick, --long, --hardened, --build-only and --no-build" >&2; exit 64 ;;
     *) names="$names $word" ;;
   esac
 done
@@ -104,14 +108,18 @@ kubectl=$(hack/tools.py get kubectl)
 ln -sf "$prometheus" "$target/cluster/bin/prometheus"
 ln -sf "$kubectl" "$target/cluster/bin/kubectl"
 # Only a long test in the local cluster runs Traefik.
-if [ "$which" = "a cluster made on this machine" ] && [[ " $* " != *" --quick "* && -z $GATEWAY_TEST_HARDENED ]]; then
+if [ "$which" = "a cluster made on this machine" ] && [[ $length != not* && -z $GATEWAY_TEST_HARDENED ]]; then
   traefik=$(hack/tools.py get traefik)
   ln -sf "$traefik" "$target/cluster/bin/traefik"
 fi
 was_up=$(hack/cluster.sh is-up)
 timed hack/cluster.sh up
 timed hack/cluster.sh images
-if [ -n "$GATEWAY_TEST_HARDENED" ]; then timed hack/cluster.sh harden; else timed suite; fi
+if [ -n "$GATEWAY_TEST_HARDENED" ]; then
+  timed hack/cluster.sh harden
+elif [[ -z $names || " $names " = *" conformance "* ]]; then
+  timed suite
+fi
 timed hack/cluster.sh agent "$target/cluster/gateway-agent"
 processes=${GATEWAY_CLUSTER_DIR:-$HOME/.cache/gateway-cluster}/run
 [ "$which" = "a cluster made on this machine" ] || processes=

@@ -1,4 +1,5 @@
-# The steps in .ci/steps.sh. The schedule, a manual run and a release also run those of `.ci/run --full`.
+# The steps in .ci/steps.sh. A manual run and a release also run those of `.ci/run --full`. The schedule adds the long
+# suites to these, with new seeds each night.
 name: CI
 
 on:
@@ -33,15 +34,16 @@ jobs:
       - id: list
         env:
           FLAG: >-
-            ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' || github.ref_type == 'tag')
-            && '--list-full' || '--list' }}
+            ${{ github.event_name == 'schedule' && '--list-nightly'
+            || (github.event_name == 'workflow_dispatch' || github.ref_type == 'tag') && '--list-full'
+            || '--list' }}
         run: echo "jobs=$(hack/workflows/check.sh "$FLAG")" >>"$GITHUB_OUTPUT"
 
   check:
     needs: list
     name: ${{ matrix.job }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ startsWith(matrix.job, 'nightly-') && 300 || 90 }}
     strategy:
       fail-fast: false
       matrix:
@@ -56,7 +58,7 @@ jobs:
           # That job needs the released commit.
           fetch-depth: ${{ matrix.job == 'released-api' && '0' || '1' }}
       - name: Check out the test data of Envoy Gateway
-        if: matrix.job == 'score' || matrix.job == 'mutants'
+        if: contains(fromJSON('["score", "mutants", "nightly-mutants", "nightly-fuzz"]'), matrix.job)
         uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           repository: envoyproxy/gateway
@@ -73,8 +75,8 @@ jobs:
       # It follows the setup, because its key includes the Rust version. The jobs in a cluster build the same crates.
       - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
         with:
-          shared-key: ${{ contains(fromJSON('["cluster-long", "cluster-hardened", "ipv6", "chaos"]'), matrix.job) && 'cluster' || matrix.job }}
-          save-if: ${{ github.ref == 'refs/heads/main' && matrix.job != 'chaos' }}
+          shared-key: ${{ contains(fromJSON('["cluster-quick", "cluster-long", "cluster-hardened", "ipv6", "chaos"]'), matrix.job) && 'cluster' || matrix.job }}
+          save-if: ${{ github.ref == 'refs/heads/main' && matrix.job != 'chaos' && !startsWith(matrix.job, 'nightly-') }}
       - run: hack/workflows/check.sh ${{ matrix.job }}
       - if: matrix.job == 'docs'
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2

@@ -2,8 +2,9 @@
 # Runs the steps of one job in .ci/steps.sh, after hack/workflows/setup.sh.
 #
 #   hack/workflows/check.sh JOB
-#   hack/workflows/check.sh --list        prints the jobs for every change, as JSON
-#   hack/workflows/check.sh --list-full   also those that `.ci/run --full` adds
+#   hack/workflows/check.sh --list           prints the jobs for every change, as JSON
+#   hack/workflows/check.sh --list-full      also those that `.ci/run --full` adds
+#   hack/workflows/check.sh --list-nightly   also the long suites
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -14,7 +15,9 @@ wanted=${1:-}
 
 print_job() {
   local phase=$1 job=$2
-  if [ "$job" = - ] || [[ $wanted = --list && $phase = full* ]]; then return; fi
+  if [ "$job" = - ]; then return; fi
+  if [[ $phase = full* && $wanted = --list ]]; then return; fi
+  if [[ $phase = nightly && ($wanted = --list || $wanted = --list-full) ]]; then return; fi
   echo "\"$job\""
 }
 
@@ -26,12 +29,13 @@ run_if_wanted() {
 }
 
 all_jobs=$(each_step print_job | sort -u | paste -s -d ,)
-if [ "$wanted" = --list ] || [ "$wanted" = --list-full ]; then
+if [[ $wanted =~ ^--list(-full|-nightly)?$ ]]; then
   echo "[$all_jobs]"
 elif [[ $all_jobs = *"\"$wanted\""* ]]; then
+  if [[ $wanted = nightly-* ]]; then echo "To repeat this job: NIGHTLY_SEED=$seed hack/workflows/check.sh $wanted"; fi
   each_step run_if_wanted
   print_not_run
 else
-  sed -n '2,6s/^# \{0,1\}//p' hack/workflows/check.sh >&2
+  sed -n '2,7s/^# \{0,1\}//p' hack/workflows/check.sh >&2
   exit 64
 fi

@@ -12,7 +12,8 @@ rustup_flags=(--no-self-update --profile minimal)
 case ${1:-} in
   lint) rustup_flags+=(--component "clippy,rustfmt") ;;
   test | platforms) group=$1 ;;
-  cluster | cluster-long | cluster-hardened | ipv6 | chaos) group=cluster ;;
+  cluster | cluster-* | ipv6 | chaos | nightly-chaos | nightly-conformance) group=cluster ;;
+  samples | nightly-*) group="test" ;;
   docs | packaging | score | mutants | limits | released-api | build | package) ;;
   *) sed -n '2,5s/^# \{0,1\}//p' hack/workflows/setup.sh >&2; exit 64 ;;
 esac
@@ -24,4 +25,4 @@ make setup FOR="$group"
 
 # Each test runs in a network namespace, inside a user namespace. Ubuntu 24.04's AppArmor forbids that by default.
 restriction=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
-if [[ $1 =~ ^(test|score|mutants)$ ]] && [ -e "$restriction" ]; then echo 0 | sudo tee "$restriction" >/dev/null; fi
+if [[ $1 =~ ^(test|score|mutants|samples|limits|nightly-.*)$ ]] && [ -e "$restriction" ]; then echo 0 | sudo tee "$restriction" >/dev/null; fi

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::ops::Range;
 use std::time::Duration;
 
 use gateway_xds::HASH_MARK;
@@ -20,6 +19,8 @@ const TIMING: Timing = Timing {
     first_health_check: Duration::from_secs(2),
 };
 
+const MIN_HISTORIES: u64 = 10;
+
 /// The seeds that have broken one invariant, and the shortest of their reports.
 #[derive(Default)]
 struct Failures {
@@ -27,12 +28,26 @@ struct Failures {
     report: Option<String>,
 }
 
-/// Runs every `stride`th history of `seeds`, beginning with the one at `offset`.
-fn run_histories(seeds: Range<u64>, offset: u64, stride: u64) -> BTreeMap<&'static str, Failures> {
+/// As many seeds as `MODEL_SEEDS` says. A few are spread out, so that they have at least [`MIN_HISTORIES`] histories.
+fn spread_seeds() -> Vec<u64> {
+    let consecutive = seeds("MODEL_SEEDS", 100);
+    let count = consecutive.end - consecutive.start;
+    let mut step = (MIN_HISTORIES * SEEDS_PER_HISTORY).div_ceil(count);
+    // A seed's remainders by 4 and 5 select variants of its run, so the step is a multiple of neither 2 nor 5.
+    while step.is_multiple_of(2) || step.is_multiple_of(5) {
+        step += 1;
+    }
+    (0..count).map(|index| consecutive.start + index * step).collect()
+}
+
+/// Runs `seeds`. Neighbors with the same history share its snapshots.
+fn run_seeds(seeds: &[u64]) -> BTreeMap<&'static str, Failures> {
     let mut failures: BTreeMap<_, Failures> = BTreeMap::new();
     let mut shared = Shared::default();
-    for seed in seeds.filter(|seed| seed / SEEDS_PER_HISTORY % stride == offset) {
-        if seed.is_multiple_of(SEEDS_PER_HISTORY) {
+    let mut history = None;
+    for &seed in seeds {
+        if history != Some(seed / SEEDS_PER_HISTORY) {
+            history = Some(seed / SEEDS_PER_HISTORY);
             shared = Shared::default();
         }
         let mut world = World::new(&mut shared, TIMING, seed % 4 != 3);
@@ -54,14 +69,13 @@ fn run_histories(seeds: Range<u64>, offset: u64, stride: u64) -> BTreeMap<&'stat
 
 #[test]
 fn seeded_runs_keep_the_invariants_after_every_step() {
-    let seeds = seeds("MODEL_SEEDS", 100);
-    let threads = std::thread::available_parallelism().unwrap().get() as u64;
+    let seeds = spread_seeds();
+    let threads = std::thread::available_parallelism().unwrap().get();
     let mut text = String::new();
     std::thread::scope(|scope| {
         let mut workers = Vec::new();
-        for offset in 0..threads {
-            let seeds = seeds.clone();
-            workers.push(scope.spawn(move || run_histories(seeds, offset, threads)));
+        for share in seeds.chunks(seeds.len().div_ceil(threads)) {
+            workers.push(scope.spawn(move || run_seeds(share)));
         }
         for (what, Failures { seeds, report }) in workers.into_iter().flat_map(|worker| worker.join().unwrap()) {
             let first = &seeds[..seeds.len().min(20)];
@@ -75,7 +89,7 @@ fn seeded_runs_keep_the_invariants_after_every_step() {
 #[test]
 fn restored_listener_has_its_routes_and_secrets_in_a_proxy_that_lags() {
     for seed in [45_155, 75_802, 58_491, 49_691, 20_011, 18_211, 42_803] {
-        let failures = run_histories(seed..seed + 1, 0, 1);
+        let failures = run_seeds(&[seed]);
         let reports: Vec<_> = failures.into_values().filter_map(|failures| failures.report).collect();
         assert!(reports.is_empty(), "{}", reports.concat());
     }

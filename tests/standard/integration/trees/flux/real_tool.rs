@@ -1,10 +1,12 @@
 //! The plugin's reading of generated expressions and trees, compared with `flux envsubst` and `flux build`.
 //!
-//! `FLUX_SEEDS` sets the number of trees, and a quarter of it the number of batches of expressions.
+//! `FLUX_SEEDS` sets the number of trees, and a quarter of it the number of batches of expressions. `FIRST_SEED` is
+//! the seed of the first.
 
 #![expect(clippy::unwrap_used, reason = "a tool that can't be run fails the test")]
 
 use std::fs::File;
+use std::ops::Range;
 
 use gateway_plugin_input::exit::Exit;
 use gateway_tests::flux;
@@ -21,8 +23,13 @@ const VARIABLES: [(&str, &str); 4] = [
     ("lower", "Ab-a"),
 ];
 
-fn seeds() -> u64 {
+fn tree_count() -> u64 {
     std::env::var("FLUX_SEEDS").map_or(12, |count| count.parse().unwrap())
+}
+
+fn seeds(count: u64) -> Range<u64> {
+    let first = std::env::var("FIRST_SEED").map_or(0, |seed| seed.parse().unwrap());
+    first..first + count
 }
 
 fn pick<'t>(rng: &mut SeededRng, choices: &[&'t str]) -> &'t str {
@@ -120,7 +127,7 @@ fn envsubst(lines: &[String]) -> Option<Vec<String>> {
 
 #[test]
 fn generated_expressions_have_the_values_of_flux_envsubst() {
-    for seed in 0..seeds().div_ceil(4) {
+    for seed in seeds(tree_count().div_ceil(4)) {
         let mut rng = SeededRng::new(seed);
         let values: Vec<String> = (0..96)
             .map(|_| format!("v{}{}v", expression(&mut rng), expression(&mut rng)))
@@ -291,7 +298,7 @@ fn flux_build(repository: &Repository) -> Result<String, String> {
 
 #[test]
 fn generated_trees_have_the_routes_of_flux_build() {
-    for seed in 0..seeds() {
+    for seed in seeds(tree_count()) {
         let repository = generated_tree(&mut SeededRng::new(seed), None);
         let built = flux_build(&repository).unwrap();
         assert_same_routing(&repository, &rendered_tree(&built), &format!("seed {seed}\n{built}"));
