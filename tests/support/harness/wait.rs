@@ -73,6 +73,6 @@ impl<'a> Schedule<'a> {
         let Self { started, limit, what } = self;
         let waited = started.elapsed();
         anyhow::ensure!(waited <= *limit, "{what}: not within {limit:?}; last seen: {error:?}");
-        Ok((waited / 8).clamp(Duration::from_millis(2), Duration::from_millis(500)))
+        Ok((waited / 4).clamp(Duration::from_millis(2), Duration::from_millis(500)))
     }
 }

@@ -15,6 +15,7 @@ use gateway_tests::client::get;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::{envoy, ports, wait};
 use serde_json::Value;
+use tokio_util::sync::CancellationToken;
 
 use super::commands::run_plugin;
 use super::live::route;
@@ -70,8 +71,10 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
     wait_until_explained_as_serving(&host, "n", "good").await;
 
     // Traffic for `stats`: all requests to `dead` fail, and half of those to `both`.
+    let stop_traffic = CancellationToken::new();
+    let stopped = stop_traffic.clone();
     let traffic_task = tokio::spawn(async move {
-        loop {
+        while !stopped.is_cancelled() {
             for name in ["good", "dead", "both"] {
                 get(&format!("{name}.test/")).send(port).await.expect("Envoy answers");
             }
@@ -88,7 +91,9 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
         }
     })
     .await;
-    traffic_task.abort();
+    // An aborted request would count as an error of its client.
+    stop_traffic.cancel();
+    traffic_task.await.expect("Envoy answers each request");
     let good = flow(&traffic, "routes", "HTTPRoute", "good");
     let count = good["count"].as_u64().expect("a number");
     assert!(good["errors"] == 0 && good["latency"]["p50"].is_u64(), "{good:#}");
