@@ -5,5 +5,6 @@
 set -eu
 verb=$1
 shift
-# The programs are stripped, so the compiler needn't write debug information. It is also faster with a larger heap.
-CGO_ENABLED=0 GOGC=${GOGC:-400} exec go "$verb" -trimpath -buildvcs=false -gcflags all=-dwarf=false -ldflags '-s -w' "$@"
+# The programs are stripped, so the compiler needn't write debug information. It is also faster with a larger heap, and
+# without inlining (-l).
+CGO_ENABLED=0 GOGC=${GOGC:-400} exec go "$verb" -trimpath -buildvcs=false -gcflags 'all=-dwarf=false -l' -ldflags '-s -w' "$@"
