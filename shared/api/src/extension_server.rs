@@ -178,11 +178,16 @@ pub type HookResponses = BTreeMap<HookRequestId, Arc<HookResponse>>;
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
+
     use super::*;
 
     #[test]
     fn translation_hook_gets_clusters_and_secrets_unless_configured_otherwise() {
-        let of = |text: &str| ExtensionServer::from(&serde_json::from_str::<ExtensionManager>(text).unwrap());
+        let of = |text: &str| {
+            let manager: ExtensionManager = reading::read(&serde_json::from_str(text).unwrap()).unwrap();
+            ExtensionServer::from(&manager)
+        };
         let server = of(r#"{"hooks": {"xdsTranslator": {"post": ["Route"]}}}"#);
         let default = HookResourceTypes {
             clusters: true,

@@ -97,6 +97,7 @@ fn has_cluster(bootstrap: &str, cluster: &Value) -> bool {
 #[cfg(test)]
 mod tests {
     use gateway_api::names::OWNING_GATEWAY_CLASS;
+    use gateway_documents::reading;
     use gateway_xds::message::json::to_json;
 
     use super::*;
@@ -105,7 +106,7 @@ mod tests {
         let fleet = json!({"proxy": {
             "name": "eg", "namespace": "n", "metadata": {"labels": {OWNING_GATEWAY_CLASS: "eg"}}, "config": {"spec": spec},
         }});
-        let cluster = log_cluster(&serde_json::from_value(fleet).unwrap(), config)?;
+        let cluster = log_cluster(&reading::read(&fleet).unwrap(), config)?;
         Some(to_json(ResourceType::Cluster, &cluster).unwrap().to_string())
     }
 

@@ -135,12 +135,13 @@ mod tests {
     use std::sync::Arc;
 
     use gateway_api::envoy_gateway::EnvoyGateway;
+    use gateway_documents::reading;
     use serde_json::{Value, json};
 
     use super::*;
 
     fn settings(file: Value) -> InfraSettings {
-        let file: EnvoyGateway = serde_json::from_value(file).unwrap();
+        let file: EnvoyGateway = reading::read(&file).unwrap();
         InfraSettings {
             file: Arc::new(file),
             controller_namespace: "envoy-gateway-system".to_owned(),
@@ -153,7 +154,7 @@ mod tests {
 
     /// The objects of the Gateway `default/eg` with the Kubernetes provider settings `kubernetes`.
     fn rendered(kubernetes: Value, file: Value) -> Result<Vec<InfraObject>, Vec<String>> {
-        let infra: Infra = serde_json::from_value(json!({ "proxy": {
+        let infra: Infra = reading::read(&json!({ "proxy": {
             "name": "default/eg",
             "namespace": "default",
             "metadata": { "labels": {

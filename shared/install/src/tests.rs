@@ -1,6 +1,7 @@
 //! Tests of a whole installation.
 
 use gateway_documents::pointer::string_at;
+use gateway_documents::reading;
 use k8s_openapi::api::admissionregistration::v1::MutatingWebhookConfiguration;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::batch::v1::Job;
@@ -48,7 +49,7 @@ fn options_for_each_mode() -> Vec<InstallOptions> {
 #[test]
 fn every_rendered_object_deserializes_as_its_kubernetes_type() {
     fn parses<T: DeserializeOwned + serde::Serialize>(object: &InstallObject) {
-        let typed: T = serde_json::from_value(object.content.clone()).unwrap();
+        let typed: T = reading::read(&object.content).unwrap();
         let back = serde_json::to_value(&typed).unwrap();
         // A misspelt field would be lost on the way.
         let lost = changes::changes(&object.content, &back);
@@ -70,11 +71,11 @@ fn every_rendered_object_deserializes_as_its_kubernetes_type() {
             InstallKind::NetworkPolicy => parses::<NetworkPolicy>(&object),
             InstallKind::Namespace => parses::<Namespace>(&object),
             InstallKind::CustomResourceDefinition => {
-                let _: CustomResourceDefinition = serde_json::from_value(object.content.clone()).unwrap();
+                let _: CustomResourceDefinition = reading::read(&object.content).unwrap();
             }
             InstallKind::GatewayClass => {
                 let class: gateway_api::gateway_api::gateway_class::GatewayClass =
-                    serde_json::from_value(object.content.clone()).unwrap();
+                    reading::read(&object.content).unwrap();
                 assert_eq!(
                     class.spec.controller_name,
                     "gateway.envoyproxy.io/gatewayclass-controller"

@@ -79,16 +79,15 @@ impl Xds {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
+
     use super::*;
 
     #[test]
     fn xds_ir_round_trips_through_json() {
         let text = r#"{"http":[{"name":"a","address":"::","port":80,"ipFamily":"DualStack","hostnames":["*"],"path":{"mergeSlashes":true,"escapedSlashesAction":"UnescapeAndRedirect"},"routes":[{"name":"r","hostname":"*","isHTTP2":false,"addRequestHeaders":[{"name":"x","value":["y"],"append":true,"addIfAbsent":false}],"timeout":"1m30s"}]}]}"#;
-        let xds: Xds = serde_json::from_str(text).unwrap_or_else(|error| unreachable!("{error}"));
-        let value = |text: &str| serde_json::from_str::<serde_json::Value>(text).ok();
-        assert_eq!(
-            serde_json::to_string(&xds).ok().and_then(|again| value(&again)),
-            value(text)
-        );
+        let written: serde_json::Value = serde_json::from_str(text).unwrap();
+        let xds: Xds = reading::read(&written).unwrap();
+        assert_eq!(serde_json::to_value(&xds).unwrap(), written);
     }
 }

@@ -506,6 +506,7 @@ mod tests {
     use gateway_api::gateway_api::gateway::Gateway;
     use gateway_api::gateway_api::gateway_class::GatewayClass;
     use gateway_api::gateway_api::http_route::HttpRoute;
+    use gateway_documents::reading;
     use gateway_xds::table::ResourceType;
     use serde_json::json;
 
@@ -520,11 +521,11 @@ mod tests {
             let redirect = json!({"type": "RequestRedirect", "requestRedirect": {"hostname": "x.com"}});
             let route = json!({"metadata": {"name": hostname, "namespace": "n"}, "spec": {
                 "parentRefs": [{"name": "g"}], "hostnames": [hostname], "rules": [{"filters": [redirect]}]}});
-            serde_json::from_value::<HttpRoute>(route).unwrap().into()
+            reading::read::<HttpRoute>(&route).unwrap().into()
         };
         let fixed: [AnyObject; 2] = [
-            serde_json::from_value::<GatewayClass>(class).unwrap().into(),
-            serde_json::from_value::<Gateway>(gateway).unwrap().into(),
+            reading::read::<GatewayClass>(&class).unwrap().into(),
+            reading::read::<Gateway>(&gateway).unwrap().into(),
         ];
         let mut resources: Resources = fixed.into_iter().chain(hostnames.iter().map(route)).collect();
         resources.set_hook_responses(Arc::new(responses.clone()));
@@ -534,7 +535,7 @@ mod tests {
     #[test]
     fn slow_extension_server_finishes_its_draft_before_newer_changes_are_sent() {
         let hooks = json!({"xdsTranslator": {"post": ["VirtualHost"]}});
-        let file: EnvoyGateway = serde_json::from_value(json!({"extensionManager": {"hooks": hooks}})).unwrap();
+        let file: EnvoyGateway = reading::read(&json!({"extensionManager": {"hooks": hooks}})).unwrap();
         let config = Config::new(&file);
         let mut cache = Cache::default();
         let mut responses = HookResponses::new();
@@ -591,11 +592,16 @@ mod tests {
     #[test]
     fn invalid_ir_keeps_snapshot_held_back_after_new_hook_responses() {
         let hooks = json!({"xdsTranslator": {"post": ["VirtualHost"]}});
-        let file: EnvoyGateway = serde_json::from_value(json!({"extensionManager": {"hooks": hooks}})).unwrap();
+        let file: EnvoyGateway = reading::read(&json!({"extensionManager": {"hooks": hooks}})).unwrap();
         let options = xds::XdsBuildOptions::from(&Config::new(&file));
         let mut cache = Cache::default();
         let key = Arc::from("n/g");
-        let nameless = Arc::new(serde_json::from_value(json!({"http": [{"port": 80}]})).unwrap());
+        let mut listener = ir::listener::http::HttpListener::default();
+        listener.core.port = 80;
+        let nameless = Arc::new(ir::xds::Xds {
+            http: vec![listener],
+            ..Default::default()
+        });
         for ir in [&Arc::default(), &nameless, &nameless] {
             update_snapshot(&key, ir, &options, &Arc::default(), &mut cache);
         }

@@ -92,6 +92,7 @@ fn image(envoy_proxy: &EnvoyProxy) -> Option<&str> {
 mod tests {
     use std::sync::Arc;
 
+    use gateway_documents::reading;
     use serde_json::json;
 
     use super::*;
@@ -102,7 +103,7 @@ mod tests {
 
     fn gateway() -> Gateway {
         let spec = json!({"gatewayClassName": "eg", "listeners": []});
-        serde_json::from_value(json!({"metadata": {"namespace": "infra", "name": "edge"}, "spec": spec})).unwrap()
+        reading::read(&json!({"metadata": {"namespace": "infra", "name": "edge"}, "spec": spec})).unwrap()
     }
 
     #[test]
@@ -110,7 +111,7 @@ mod tests {
         let version = |host_envoy, image: &str, proxies: &[(&str, EnvoyVersion)]| {
             let workload = json!({"envoyDaemonSet": {"container": {"image": image}}});
             let spec = json!({"provider": {"type": "Kubernetes", "kubernetes": workload}});
-            let proxy: EnvoyProxy = serde_json::from_value(json!({"metadata": {"name": "p"}, "spec": spec})).unwrap();
+            let proxy: EnvoyProxy = reading::read(&json!({"metadata": {"name": "p"}, "spec": spec})).unwrap();
             let older = proxies.iter().copied().collect::<OlderProxies>();
             let config = Config::default();
             older.fleet_version(&Config { host_envoy, ..config }, Some(&gateway()), Some(&proxy), drop)

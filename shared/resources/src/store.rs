@@ -446,6 +446,7 @@ fn slice_keys(slice: &EndpointSlice) -> impl Iterator<Item = SliceKey> {
 mod tests {
     use gateway_api::gateway_api::http_route::HttpRoute;
     use gateway_api::kubernetes::namespace::Namespace;
+    use gateway_documents::reading;
 
     use super::*;
 
@@ -488,7 +489,7 @@ mod tests {
         let json = format!(
             r#"{{"metadata":{{"namespace":"{namespace}","name":"{name}","labels":{{"app":"web","team":"{team}"}}}},"spec":{{}}}}"#
         );
-        AnyObject::from(serde_json::from_str::<HttpRoute>(&json).unwrap())
+        AnyObject::from(reading::read::<HttpRoute>(&serde_json::from_str(&json).unwrap()).unwrap())
     }
 
     #[test]

@@ -25,5 +25,7 @@ pub mod routes;
 pub mod secrets;
 pub mod status;
 mod telemetry;
+#[cfg(test)]
+mod test_json;
 mod tls_parameters;
 pub mod translate;

@@ -77,6 +77,7 @@ fn grants(grant: &ReferenceGrant, from: ReferenceFrom<'_>, to: ReferenceTo<'_>) 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_json::read_json;
 
     const GATEWAY: ReferenceFrom<'static> = ReferenceFrom {
         group: "gateway.networking.k8s.io",
@@ -91,7 +92,7 @@ mod tests {
     };
 
     fn grant(to_name: Option<&str>) -> ReferenceGrant {
-        let mut grant: ReferenceGrant = serde_json::from_str(
+        let mut grant: ReferenceGrant = read_json(
             r#"{"metadata":{"name":"g","namespace":"certs"},"spec":{
                 "from":[{"group":"gateway.networking.k8s.io","kind":"Gateway","namespace":"infra"}],
                 "to":[{"group":"","kind":"Secret"}]}}"#,

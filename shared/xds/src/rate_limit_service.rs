@@ -221,6 +221,7 @@ impl MessageName for RateLimitConfig {
 mod tests {
     use std::sync::Arc;
 
+    use gateway_documents::reading;
     use serde_json::{Value, json};
 
     use super::*;
@@ -229,7 +230,7 @@ mod tests {
         let route = json!({"name": route, "traffic": {"rateLimit": {"global": {"rules": rules}}}});
         let mut listener = HttpListener::default();
         name.clone_into(&mut listener.core.name);
-        listener.routes = [Arc::new(serde_json::from_value(route).unwrap())].into();
+        listener.routes = [Arc::new(reading::read(&route).unwrap())].into();
         listener
     }
 

@@ -312,6 +312,8 @@ fn problems(cache: &XdsBuildCache) -> Vec<XdsProblem> {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
+
     use super::*;
 
     #[test]
@@ -322,7 +324,7 @@ mod tests {
         let routes = serde_json::json!([{"name": "r", "destination": {"name": "d"}, "tls": {"terminate": tls}}]);
         let tcp = serde_json::json!({"tcp": [{"name": "l", "address": "::", "port": 443, "routes": routes}]});
         for ir in [http, tcp] {
-            let ir = Arc::new(serde_json::from_value(ir).unwrap());
+            let ir = Arc::new(reading::read(&ir).unwrap());
             let draft = translate(&ir, &XdsBuildOptions::default(), &mut XdsBuildCache::default()).unwrap();
             assert!(
                 draft

@@ -111,6 +111,7 @@ fn secret_value<'s>(secret: &'s Secret, secret_key: &ObjectKey, key: &str) -> Re
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use gateway_resources::decode;
 
     use super::*;
@@ -130,7 +131,7 @@ stringData: {url: \"a:1,b:2\\n\", tls.crt: c, tls.key: k}
             .collect();
         let read = |redis: serde_json::Value| {
             let service = serde_json::json!({"backend": {"type": "Redis", "redis": redis}});
-            RedisSecrets::read(&serde_json::from_value(service).unwrap(), &resources, "ours")
+            RedisSecrets::read(&reading::read(&service).unwrap(), &resources, "ours")
         };
         let url_ref = |key: &str| serde_json::json!({"urlRef": {"secretKeyRef": {"name": "redis", "key": key}}});
         let folder = tempfile::tempdir().unwrap();

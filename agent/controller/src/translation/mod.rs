@@ -706,6 +706,7 @@ mod tests {
     use gateway_api::envoy_proxy::EnvoyProxy;
     use gateway_api::gateway_api::gateway::Gateway;
     use gateway_api::gateway_api::gateway_class::GatewayClass;
+    use gateway_documents::reading;
     use gateway_translate::fleets::fleet::Fleet;
     use serde_json::json;
 
@@ -721,8 +722,8 @@ mod tests {
             "gatewayClassName": "eg", "listeners": [{"name": "http", "port": 80, "protocol": "HTTP"}],
         }});
         let mut objects: Vec<AnyObject> = vec![
-            serde_json::from_value::<GatewayClass>(class).unwrap().into(),
-            serde_json::from_value::<Gateway>(gateway).unwrap().into(),
+            reading::read::<GatewayClass>(&class).unwrap().into(),
+            reading::read::<Gateway>(&gateway).unwrap().into(),
         ];
         objects.extend(more);
         pipeline::run(&objects.into_iter().collect(), &Config::default(), cache)
@@ -730,7 +731,7 @@ mod tests {
 
     fn parameters(spec: serde_json::Value) -> AnyObject {
         let json = json!({"metadata": {"name": "p", "namespace": "n"}, "spec": spec});
-        serde_json::from_value::<EnvoyProxy>(json).unwrap().into()
+        reading::read::<EnvoyProxy>(&json).unwrap().into()
     }
 
     #[derive(Debug)]

@@ -81,6 +81,7 @@ fn deleted(proxy: &Arc<EnvoyProxy>, now: Option<Timestamp>) -> AnyObject {
 mod tests {
     use gateway_api::config::Config;
     use gateway_api::envoy_gateway::defaults::CONTROLLER_NAME;
+    use gateway_documents::reading;
     use gateway_pipeline::{self as pipeline, PipelineOutput};
     use serde_json::{Value, json};
 
@@ -88,7 +89,7 @@ mod tests {
 
     fn class() -> AnyObject {
         let json = json!({"metadata": {"name": "eg"}, "spec": {"controllerName": CONTROLLER_NAME}});
-        serde_json::from_value::<GatewayClass>(json).unwrap().into()
+        reading::read::<GatewayClass>(&json).unwrap().into()
     }
 
     fn gateway(infrastructure: Value) -> AnyObject {
@@ -97,7 +98,7 @@ mod tests {
             "infrastructure": infrastructure,
             "listeners": [{"name": "http", "port": 80, "protocol": "HTTP"}],
         }});
-        serde_json::from_value::<Gateway>(json).unwrap().into()
+        reading::read::<Gateway>(&json).unwrap().into()
     }
 
     fn with_settings() -> AnyObject {
@@ -108,7 +109,7 @@ mod tests {
         let service = json!({"envoyService": {"type": "ClusterIP"}});
         let spec = json!({"provider": {"type": "Kubernetes", "kubernetes": service}});
         let json = json!({"metadata": {"name": "p", "namespace": "n"}, "spec": spec});
-        serde_json::from_value::<EnvoyProxy>(json).unwrap().into()
+        reading::read::<EnvoyProxy>(&json).unwrap().into()
     }
 
     /// Translates each set of objects in turn, and returns the last output.
@@ -179,7 +180,7 @@ mod tests {
     fn class_parameters_in_another_namespace_do_not_prevent_retention() {
         let named = json!({"group": EnvoyProxy::GROUP, "kind": "EnvoyProxy", "name": "p", "namespace": "system"});
         let class = json!({"metadata": {"name": "x"}, "spec": {"controllerName": "x", "parametersRef": named}});
-        let class = serde_json::from_value::<GatewayClass>(class).unwrap().into();
+        let class = reading::read::<GatewayClass>(&class).unwrap().into();
         let resources = [class, with_settings()].into_iter().collect();
         assert!(is_named_by_a_gateway(&resources, &ObjectKey::new("n", "p")));
     }

@@ -83,6 +83,7 @@ fn configured_drain_timeout(spec: &EnvoyProxySpec) -> Option<Duration> {
 mod tests {
     use gateway_api::envoy_gateway::behavior::Behavior;
     use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+    use gateway_documents::reading;
     use serde_json::json;
 
     use super::*;
@@ -95,7 +96,7 @@ mod tests {
                 { "endpoints": [{ "host": "collector.example", "port": 4317 }] },
             ] } }],
         });
-        let fleet: ProxyInfra = serde_json::from_value(fleet).unwrap();
+        let fleet: ProxyInfra = reading::read(&fleet).unwrap();
         let conventions = Conventions::new(Behavior::DEFAULT, EnvoyVersion::DEFAULT);
         plan(
             &fleet,

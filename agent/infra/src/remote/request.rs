@@ -156,6 +156,7 @@ fn endpoint(endpoint: &DestinationEndpoint) -> wire::DestinationEndpoint {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::{Value, json};
 
     use super::*;
@@ -169,7 +170,7 @@ mod tests {
                 {"endpoints": [{"host": "collector.example", "port": 4317}]},
             ]}}],
         });
-        let request = wire::DeleteProxyInfraRequest::decode(encode(&serde_json::from_value(fleet).unwrap())).unwrap();
+        let request = wire::DeleteProxyInfraRequest::decode(encode(&reading::read(&fleet).unwrap())).unwrap();
         let proxy = request.infra.unwrap().proxy.unwrap();
         let config: Value = serde_json::from_slice(&proxy.config).unwrap();
         assert_eq!(

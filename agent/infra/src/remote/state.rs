@@ -282,6 +282,7 @@ mod tests {
     use gateway_api::envoy_gateway::defaults::CONTROLLER_NAME;
     use gateway_api::gateway_api::gateway::Gateway;
     use gateway_api::gateway_api::gateway_class::GatewayClass;
+    use gateway_documents::reading;
     use gateway_pipeline as pipeline;
     use serde_json::json;
 
@@ -290,12 +291,12 @@ mod tests {
     /// Applies a translation of the Gateway `n/g` on `port`, or of no Gateway.
     fn translate(state: &mut ProviderState, port: Option<u16>, complete: bool, now: Instant) {
         let class = json!({"metadata": {"name": "eg"}, "spec": {"controllerName": CONTROLLER_NAME}});
-        let mut objects: Vec<AnyObject> = vec![serde_json::from_value::<GatewayClass>(class).unwrap().into()];
+        let mut objects: Vec<AnyObject> = vec![reading::read::<GatewayClass>(&class).unwrap().into()];
         if let Some(port) = port {
             let gateway = json!({"metadata": {"name": "g", "namespace": "n"}, "spec": {
                 "gatewayClassName": "eg", "listeners": [{"name": "http", "port": port, "protocol": "HTTP"}],
             }});
-            objects.push(serde_json::from_value::<Gateway>(gateway).unwrap().into());
+            objects.push(reading::read::<Gateway>(&gateway).unwrap().into());
         }
         let resources = objects.into_iter().collect();
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());

@@ -294,12 +294,13 @@ fn code_name(code: Code) -> String {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::{Value, json};
 
     use super::*;
 
     fn read(file: &Value) -> anyhow::Result<Vec<ServerSettings>> {
-        ServerSettings::all(&serde_json::from_value(file.clone()).unwrap(), "gw")
+        ServerSettings::all(&reading::read(file).unwrap(), "gw")
     }
 
     #[test]

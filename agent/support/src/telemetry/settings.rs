@@ -178,12 +178,13 @@ impl Sink {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::{Value, json};
 
     use super::*;
 
     fn read(telemetry: &Value) -> anyhow::Result<TelemetrySettings> {
-        TelemetrySettings::new(&serde_json::from_value(json!({"telemetry": telemetry})).unwrap(), "pod")
+        TelemetrySettings::new(&reading::read(&json!({"telemetry": telemetry})).unwrap(), "pod")
     }
 
     fn sink(fields: &Value) -> Value {

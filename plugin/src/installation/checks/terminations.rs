@@ -110,6 +110,7 @@ fn fix(termination: &AgentTermination, namespace: &str, manager: &AgentManager) 
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::{Value, json};
 
     use super::*;
@@ -133,8 +134,8 @@ mod tests {
             "metadata": {}, "involvedObject": {"name": "a"}, "reason": "Killing", "lastTimestamp": probed,
             "message": "Container envoy-gateway failed liveness probe, will be restarted",
         });
-        let pods = [serde_json::from_value(pod).unwrap()];
-        let found = recent(&pods, &[serde_json::from_value(event).unwrap()], now).pop()?;
+        let pods = [reading::read(&pod).unwrap()];
+        let found = recent(&pods, &[reading::read(&event).unwrap()], now).pop()?;
         Some(format!(
             "{}: {}",
             describe(&found),

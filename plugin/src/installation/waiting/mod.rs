@@ -258,6 +258,7 @@ async fn last_log_line(cluster: &Cluster, namespace: &str, pods: &[Pod]) -> Opti
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::json;
 
     use super::*;
@@ -269,7 +270,7 @@ mod tests {
             "state": { "waiting": { "reason": reason } },
         });
         let pod = json!({ "metadata": { "name": "p" }, "status": { "containerStatuses": [container] } });
-        let pod: Pod = serde_json::from_value(pod).unwrap();
+        let pod: Pod = reading::read(&pod).unwrap();
         match timed_out("timed out".to_owned(), &[pod]) {
             Failure::Message { hints, .. } => hints.join("\n"),
             Failure::BrokenPipe => String::new(),

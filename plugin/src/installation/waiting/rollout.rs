@@ -167,12 +167,13 @@ fn crashed_container(pod: &Pod) -> Option<CrashedContainer> {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::{Value, json};
 
     use super::*;
 
     fn deployment(status: &Value) -> Deployment {
-        serde_json::from_value(json!({
+        reading::read(&json!({
             "metadata": { "generation": 2 },
             "spec": { "replicas": 2, "selector": {}, "template": {} },
             "status": status,
@@ -186,8 +187,7 @@ mod tests {
             "restartCount": restarts, "state": state,
             "lastState": if restarts > 0 { json!({ "terminated": { "exitCode": 1 } }) } else { json!({}) },
         });
-        serde_json::from_value(json!({ "metadata": { "name": "p" }, "status": { "containerStatuses": [container] } }))
-            .unwrap()
+        reading::read(&json!({ "metadata": { "name": "p" }, "status": { "containerStatuses": [container] } })).unwrap()
     }
 
     fn describe_progress(status: &Value, pods: &[Pod]) -> String {

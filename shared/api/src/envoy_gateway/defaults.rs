@@ -249,13 +249,13 @@ mod tests {
 
     #[test]
     fn defaults_do_not_override_explicit_settings() {
-        let config: EnvoyGateway = serde_json::from_str(
+        let written = serde_json::from_str(
             r#"{"gateway":{"controllerName":"example.com/gw"},
                 "provider":{"type":"Custom","custom":{"resource":{"type":"File","file":{"paths":["/x"]}},"infrastructure":{"type":"Host"}}},
                 "runtimeFlags":{"enabled":["XDSNameSchemeV2"],"disabled":["EndpointSliceIndex"]}}"#,
         )
         .unwrap();
-        let config = config.with_defaults();
+        let config = EnvoyGateway::from_value(&written).unwrap().with_defaults();
         assert_eq!(config.controller_name(), "example.com/gw");
         assert!(config.runs_on_host() && !config.runs_on_kubernetes());
         assert!(config.runtime_flag(&RuntimeFlag::XdsNameSchemeV2));

@@ -64,13 +64,14 @@ fn invalid_value(message: String) -> Vec<Diagnostic> {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::json;
 
     use super::super::{BootstrapOptions, bootstrap};
     use super::*;
 
     fn customized_document(overrides: Value) -> Result<Value, String> {
-        let overrides: ProxyBootstrap = serde_json::from_value(overrides).unwrap();
+        let overrides: ProxyBootstrap = reading::read(&overrides).unwrap();
         let document = bootstrap(&BootstrapOptions::in_container("envoy-gateway", "default/eg"));
         match customized(document, Some(&overrides)) {
             Ok(text) => Ok(serde_yaml::from_str(&text).unwrap()),

@@ -167,6 +167,7 @@ pub fn with_profile(text: &str, profile: ProxyProfile, spec: &EnvoyProxySpec) ->
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::json;
 
     use super::super::customize::customized;
@@ -175,7 +176,7 @@ mod tests {
 
     /// The `stats_config` of a lean fleet with this EnvoyProxy `spec`.
     fn lean_stats(spec: Value) -> Value {
-        let spec: EnvoyProxySpec = serde_json::from_value(spec).unwrap();
+        let spec: EnvoyProxySpec = reading::read(&spec).unwrap();
         let metrics = spec.telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
         let options = BootstrapOptions {
             stats_matcher: metrics.and_then(telemetry::stats_matcher),

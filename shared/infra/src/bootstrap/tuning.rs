@@ -110,6 +110,7 @@ fn merges_deferred_clusters(spec: &EnvoyProxySpec) -> bool {
 #[cfg(test)]
 mod tests {
     use gateway_api::envoy_gateway::EnvoyGateway;
+    use gateway_documents::reading;
 
     use super::super::customize::customized;
     use super::super::{BootstrapOptions, bootstrap};
@@ -118,7 +119,7 @@ mod tests {
     const CURRENT: Option<EnvoyVersion> = Some(EnvoyVersion::DEFAULT);
 
     fn tuned(options: &BootstrapOptions, envoy: Option<EnvoyVersion>, spec: Value) -> Option<Value> {
-        let spec: EnvoyProxySpec = serde_json::from_value(spec).unwrap();
+        let spec: EnvoyProxySpec = reading::read(&spec).unwrap();
         let text = customized(bootstrap(options), spec.bootstrap.as_ref()).unwrap();
         let text = ProxyTuning::new(&Config::default(), envoy).bootstrap(&text, &spec)?;
         Some(serde_yaml::from_str(&text).unwrap())
@@ -140,7 +141,7 @@ mod tests {
 
     fn skips(file: &Value, envoy: Option<EnvoyVersion>, spec: Value) -> bool {
         let config = Config::new(&EnvoyGateway::from_value(file).unwrap());
-        ProxyTuning::new(&config, envoy).skips_field_search(&serde_json::from_value(spec).unwrap())
+        ProxyTuning::new(&config, envoy).skips_field_search(&reading::read(&spec).unwrap())
     }
 
     #[test]

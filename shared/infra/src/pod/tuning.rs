@@ -59,6 +59,7 @@ fn patches_command_line(spec: &EnvoyProxySpec) -> bool {
 #[cfg(test)]
 mod tests {
     use gateway_api::envoy_gateway::defaults::ENVOY_PROXY_IMAGE;
+    use gateway_documents::reading;
 
     use super::*;
 
@@ -69,11 +70,11 @@ mod tests {
     /// The tuned arguments of a container with this image, whose fleet has a patch with these fields of the container.
     fn tuned(image: &str, patched: &Value) -> Vec<String> {
         let kubernetes = json!({"envoyDeployment": {"patch": {"value": workload(patched)}}});
-        let spec = serde_json::from_value(json!({"provider": {"type": "Kubernetes", "kubernetes": kubernetes}}));
+        let spec = reading::read(&json!({"provider": {"type": "Kubernetes", "kubernetes": kubernetes}}));
         let envoy = json!({"name": "envoy", "image": image, "args": ["--config-yaml", "admin: {}", "--last"]});
         let mut object = workload(&envoy);
         tune_workload(&mut object, &spec.unwrap(), &Config::default());
-        serde_json::from_value(envoy_container(&object).unwrap()["args"].clone()).unwrap()
+        reading::read(&envoy_container(&object).unwrap()["args"]).unwrap()
     }
 
     #[test]

@@ -166,6 +166,7 @@ fn tracing_variables(rate_limit: &EnvoyGatewayRateLimit, namespace: &str) -> Vec
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::json;
 
     use super::*;
@@ -178,7 +179,7 @@ mod tests {
         ] {
             let rate_limit =
                 json!({"backend": {"type": "Redis"}, "telemetry": {"tracing": {"provider": {"url": url}}}});
-            let variables = tracing_variables(&serde_json::from_value(rate_limit).unwrap(), "system");
+            let variables = tracing_variables(&reading::read(&rate_limit).unwrap(), "system");
             assert!(
                 variables.contains(&("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint.to_owned())),
                 "{variables:?}"

@@ -294,13 +294,14 @@ fn disruption_budget(settings: &InfraSettings, configured: &KubernetesPodDisrupt
 mod tests {
     use std::sync::Arc;
 
+    use gateway_documents::reading;
     use serde_json::{Value, json};
 
     use super::*;
 
     fn rendered(file: Value) -> Result<Vec<InfraObject>, Vec<String>> {
         let settings = InfraSettings {
-            file: Arc::new(serde_json::from_value(file).unwrap()),
+            file: Arc::new(reading::read(&file).unwrap()),
             controller_namespace: "envoy-gateway-system".to_owned(),
             dns_domain: "cluster.local".to_owned(),
             ipv6_cluster: false,

@@ -1,6 +1,7 @@
 //! Tests of the causes that are read from pods and workloads.
 
 use gateway_api::status::rollout::{FailureReason, RolloutFailure, StuckRollout};
+use gateway_documents::reading;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use serde_json::{Value, json};
 
@@ -16,7 +17,7 @@ fn pod(hash: &str, status: Value) -> Pod {
     let created = if hash == "old" { "1970-01-01T00:00:00Z" } else { CREATED };
     let metadata = json!({"name": hash, "uid": hash, "labels": labels, "creationTimestamp": created});
     let spec = json!({"containers": [{"name": "envoy", "resources": {"limits": {"memory": "9Mi"}}}]});
-    serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status})).unwrap()
+    reading::read(&json!({"metadata": metadata, "spec": spec, "status": status})).unwrap()
 }
 
 fn ready() -> Value {
@@ -58,7 +59,7 @@ fn unschedulable(message: &str) -> Value {
 
 fn event(uid: &str, reason: &str, message: &str) -> Event {
     let event = json!({"metadata": {}, "involvedObject": {"uid": uid}, "reason": reason, "message": message});
-    serde_json::from_value(event).unwrap()
+    reading::read(&event).unwrap()
 }
 
 fn workload(kind: InfraKind, mut spec: Value, mut status: Value) -> Option<UnfinishedWorkload> {
@@ -563,6 +564,6 @@ fn failed_pull_of_the_agents_image_names_the_pull_secret_or_its_absence() {
     assert!(cause(&failing).contains("it has no pull Secret"));
 
     failing.metadata.namespace = Some("shop".to_owned());
-    failing.spec.as_mut().unwrap().image_pull_secrets = serde_json::from_value(json!([{"name": "login"}])).unwrap();
+    failing.spec.as_mut().unwrap().image_pull_secrets = reading::read(&json!([{"name": "login"}])).unwrap();
     assert!(cause(&failing).ends_with("its pull Secret login must exist in namespace shop"));
 }

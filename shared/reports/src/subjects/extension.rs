@@ -203,6 +203,7 @@ mod tests {
     use gateway_api::envoy_gateway::EnvoyGateway;
     use gateway_api::kubernetes::metadata::ObjectKey;
     use gateway_api::raw_object::RawObject;
+    use gateway_documents::reading;
     use gateway_findings::extension_kind::parse_type_and_name;
     use gateway_findings::query::ExplainQuery;
     use gateway_fixtures::{resources_of, with_class};
@@ -242,7 +243,7 @@ spec:
         let kind = json!([{"group": "example.com", "version": "v1", "kind": "Function"}]);
         let hooks = json!({"xdsTranslator": {"post": ["Route", "Cluster"]}});
         let file: EnvoyGateway =
-            serde_json::from_value(json!({"extensionManager": {"backendResources": kind, "hooks": hooks}})).unwrap();
+            reading::read(&json!({"extensionManager": {"backendResources": kind, "hooks": hooks}})).unwrap();
         let config = Config::new(&file);
         let outcome = pipeline::run(&resources, &config, &mut Cache::default());
         let sources = Sources::default();

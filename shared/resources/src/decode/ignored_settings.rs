@@ -70,6 +70,7 @@ pub(super) fn ignored_settings(config: &EnvoyGateway) -> Vec<(String, String)> {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::json;
 
     use super::*;
@@ -97,7 +98,7 @@ mod tests {
             }},
             "runtimeFlags": {"disabled": ["FixedUser", "EndpointSliceIndex"]},
         });
-        let found = ignored_settings(&serde_json::from_value(config).unwrap());
+        let found = ignored_settings(&reading::read(&config).unwrap());
         let paths: Vec<String> = found.iter().map(|(path, _)| path.replace("[0]", "")).collect();
         let expected: Vec<&str> = IGNORED
             .iter()
@@ -110,6 +111,6 @@ mod tests {
     #[test]
     fn ignored_setting_that_is_off_or_empty_is_not_reported() {
         let config = json!({"admin": {"enablePprof": false}, "gatewayAPI": {"enabled": []}});
-        assert_eq!(ignored_settings(&serde_json::from_value(config).unwrap()), []);
+        assert_eq!(ignored_settings(&reading::read(&config).unwrap()), []);
     }
 }

@@ -115,6 +115,7 @@ mod tests {
 
     use super::*;
     use crate::reference_grants::ReferenceFrom;
+    use crate::test_json::read_json;
 
     const REFERRER: Referrer<'static> = Referrer {
         from: ReferenceFrom {
@@ -132,7 +133,7 @@ mod tests {
     fn setting_for_spec(spec: &str) -> Result<DestinationSetting, RouteFault> {
         setting(
             &REFERRER,
-            &Arc::new(serde_json::from_str(&format!(r#"{{"metadata":{{"name":"b"}},"spec":{spec}}}"#)).unwrap()),
+            &Arc::new(read_json(&format!(r#"{{"metadata":{{"name":"b"}},"spec":{spec}}}"#)).unwrap()),
         )
     }
 

@@ -242,6 +242,7 @@ fn is_draining(conditions: &EndpointConditions) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_json::read_json;
 
     fn conditions(ready: Option<bool>, serving: Option<bool>, terminating: Option<bool>) -> EndpointConditions {
         EndpointConditions {
@@ -272,7 +273,7 @@ mod tests {
         let place = |kind: &str, address: &str| {
             let endpoints = format!(r#"[{{"addresses":["::2"]}},{{"addresses":["10.0.0.1","{address}"]}}]"#);
             let json = format!(r#"{{"metadata":{{"name":"s"}},"addressType":"{kind}","endpoints":{endpoints}}}"#);
-            let fault = address_fault(&serde_json::from_str(&json).unwrap(), true)?;
+            let fault = address_fault(&read_json(&json).unwrap(), true)?;
             Some(fault.diagnostic.origin.unwrap().path.to_string())
         };
         assert_eq!(place("IPv4", "10.0.0.2"), None);
@@ -283,11 +284,9 @@ mod tests {
 
     #[test]
     fn endpoint_slice_yields_every_address_for_matching_port_only() {
-        let slice: EndpointSlice = serde_json::from_str(
-            r#"{"metadata":{"name":"s"},"addressType":"IPv4",
+        let slice: EndpointSlice = read_json(r#"{"metadata":{"name":"s"},"addressType":"IPv4",
                 "endpoints":[{"addresses":["10.0.0.1","10.0.0.2"],"zone":"a"},{"addresses":["10.0.0.3"],"conditions":{"ready":false}}],
-                "ports":[{"name":"http","port":8080,"protocol":"TCP"},{"name":"http","port":8080,"protocol":"UDP"},{"name":"x","port":1}]}"#,
-        )
+                "ports":[{"name":"http","port":8080,"protocol":"TCP"},{"name":"http","port":8080,"protocol":"UDP"},{"name":"x","port":1}]}"#)
         .unwrap();
         let found: Vec<_> = slice_endpoints(
             &slice,

@@ -93,11 +93,12 @@ mod tests {
     use super::*;
     use crate::engine::view::Attachments;
     use crate::reference_grants::ReferenceFrom;
+    use crate::test_json::read_json;
 
     fn destination_for_refs(references: &str) -> Result<RouteDestination, RouteFault> {
         let backend = |name: &str, namespace: &str, spec: &str| -> AnyObject {
             let json = format!(r#"{{"metadata":{{"name":"{name}","namespace":"{namespace}"}},"spec":{spec}}}"#);
-            serde_json::from_str::<Backend>(&json).unwrap().into()
+            read_json::<Backend>(&json).unwrap().into()
         };
         let address =
             r#"{"endpoints":[{"ip":{"address":"10.0.0.1","port":80}}],"appProtocols":["gateway.envoyproxy.io/ws"]}"#;
@@ -132,7 +133,7 @@ mod tests {
             routing_type: None,
         };
         let references = references.replace('}', r#","kind":"Backend","group":"gateway.envoyproxy.io"}"#);
-        let references: Vec<EnvoyBackendRef> = serde_json::from_str(&references).unwrap();
+        let references: Vec<EnvoyBackendRef> = read_json(&references).unwrap();
         let view = TrackedResources::new(&resources, &attachments, &config);
         destination(&view, &referrer, ResourceMetadata::default(), "policy/0", &references)
     }

@@ -173,10 +173,11 @@ mod tests {
 
     use super::*;
     use crate::engine::view::Attachments;
+    use crate::test_json::read_json;
 
     /// Where a Backend with this `spec` is at fault.
     fn fault_path(spec: &str, running_on_host: bool, policy: &str) -> Option<String> {
-        let backend: Backend = serde_json::from_str(&format!(
+        let backend: Backend = read_json(&format!(
             r#"{{"metadata":{{"name":"b","namespace":"shop"}},"spec":{spec}}}"#
         ))
         .unwrap();

@@ -187,9 +187,10 @@ mod tests {
     use gateway_api::any_object::AnyObject;
 
     use super::*;
+    use crate::test_json::read_json;
 
     fn class(parameters: &str) -> GatewayClass {
-        serde_json::from_str(&format!(
+        read_json(&format!(
             r#"{{"metadata":{{"name":"eg","generation":3}},"spec":{{"controllerName":"example.com/ours"{parameters}}}}}"#
         ))
         .unwrap()
@@ -207,7 +208,7 @@ mod tests {
         r#","parametersRef":{"group":"gateway.envoyproxy.io","kind":"EnvoyProxy","name":"p","namespace":"n"}"#;
 
     fn proxy(spec: &str) -> AnyObject {
-        let proxy: EnvoyProxy = serde_json::from_str(&format!(
+        let proxy: EnvoyProxy = read_json(&format!(
             r#"{{"metadata":{{"name":"p","namespace":"n"}},"spec":{spec}}}"#
         ))
         .unwrap();

@@ -289,6 +289,7 @@ mod tests {
     use super::*;
     use crate::engine::view::Attachments;
     use crate::fleets::classes;
+    use crate::test_json::read_json;
 
     fn class(parameters: bool) -> AnyObject {
         let reference =
@@ -297,14 +298,14 @@ mod tests {
             r#"{{"metadata":{{"name":"eg"}},"spec":{{"controllerName":"{CONTROLLER_NAME}"{}}}}}"#,
             if parameters { reference } else { "" }
         );
-        serde_json::from_str::<gateway_api::gateway_api::gateway_class::GatewayClass>(&json)
+        read_json::<gateway_api::gateway_api::gateway_class::GatewayClass>(&json)
             .unwrap()
             .into()
     }
 
     fn proxy(spec: &str) -> AnyObject {
         let json = format!(r#"{{"metadata":{{"name":"p","namespace":"n"}},"spec":{spec}}}"#);
-        serde_json::from_str::<EnvoyProxy>(&json).unwrap().into()
+        read_json::<EnvoyProxy>(&json).unwrap().into()
     }
 
     fn gateway(name: &str, rest: &str) -> AnyObject {
@@ -312,7 +313,7 @@ mod tests {
             r#"{{"metadata":{{"name":"{name}","namespace":"infra"}},"spec":{{"gatewayClassName":"eg",
                 "listeners":[{{"name":"http","port":80,"protocol":"HTTP"}}]{rest}}}}}"#
         );
-        serde_json::from_str::<Gateway>(&json).unwrap().into()
+        read_json::<Gateway>(&json).unwrap().into()
     }
 
     fn fleets(objects: Vec<AnyObject>) -> Vec<Fleet> {
@@ -401,7 +402,7 @@ mod tests {
         };
         let named = |name: &str, spec: &str| -> AnyObject {
             let json = format!(r#"{{"metadata":{{"name":"{name}","namespace":"infra"}},"spec":{spec}}}"#);
-            serde_json::from_str::<EnvoyProxy>(&json).unwrap().into()
+            read_json::<EnvoyProxy>(&json).unwrap().into()
         };
         let fleets = fleets(vec![
             class(true),

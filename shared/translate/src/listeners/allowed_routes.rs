@@ -125,9 +125,10 @@ pub(super) fn listener_set_namespaces(gateway: &Gateway) -> AllowedNamespaces {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_json::read_json;
 
     fn listener(protocol: &str, rest: &str) -> Listener {
-        serde_json::from_str(&format!(r#"{{"name":"l","port":80,"protocol":"{protocol}"{rest}}}"#)).unwrap()
+        read_json(&format!(r#"{{"name":"l","port":80,"protocol":"{protocol}"{rest}}}"#)).unwrap()
     }
 
     fn kinds_of(listener: &Listener) -> (Vec<String>, Vec<String>) {

@@ -287,6 +287,7 @@ mod tests {
 
     use super::*;
     use crate::listeners::candidate::ValidatedListener;
+    use crate::test_json::read_json;
 
     /// The reasons of listeners written as `gateway protocol port hostname`, one a line. `0/a` is the ListenerSet `a` of Gateway 0.
     fn conflict_reasons(listeners: &[&str], merged: bool) -> Vec<String> {
@@ -307,7 +308,7 @@ mod tests {
                     .map(|name| format!(r#","hostname":"{name}""#))
                     .unwrap_or_default();
                 let json = format!(r#"{{"name":"l","port":{port},"protocol":"{protocol}"{hostname}}}"#);
-                (gateway.parse().unwrap(), parent, serde_json::from_str(&json).unwrap())
+                (gateway.parse().unwrap(), parent, read_json(&json).unwrap())
             })
             .collect();
         let candidates: Vec<ListenerCandidate<'_>> = listeners

@@ -43,6 +43,7 @@ pub(super) fn is_wildcard(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_json::read_json;
 
     #[test]
     fn hostnames_overlap_if_equal_or_matched_by_single_label_wildcard() {
@@ -64,7 +65,7 @@ mod tests {
     #[test]
     fn hostname_on_tcp_or_udp_listener_is_rejected() {
         let listener = |protocol: &str| -> Listener {
-            serde_json::from_str(&format!(
+            read_json(&format!(
                 r#"{{"name":"l","port":80,"protocol":"{protocol}","hostname":"a.b"}}"#
             ))
             .unwrap()

@@ -224,10 +224,11 @@ pub(super) fn frontend_fault(listener: &Listener, frontend: &FrontendValidation)
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_json::read_json;
 
     #[test]
     fn http_listener_without_hostname_gets_wildcard_hostname() {
-        let listener: Listener = serde_json::from_str(r#"{"name":"l","port":80,"protocol":"HTTP"}"#).unwrap();
+        let listener: Listener = read_json(r#"{"name":"l","port":80,"protocol":"HTTP"}"#).unwrap();
         let listener = http_listener(CoreListenerDetails::default(), &listener, None, None, false);
         assert_eq!(listener.hostnames, ["*"]);
         assert!(listener.path.merge_slashes && listener.tls.is_none());

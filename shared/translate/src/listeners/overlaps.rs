@@ -268,6 +268,7 @@ mod tests {
     use crate::listeners::candidate::ValidatedListener;
     use crate::listeners::tls::Termination;
     use crate::parent::Parent;
+    use crate::test_json::read_json;
 
     struct Case(usize, &'static str, &'static [&'static str], bool);
 
@@ -278,7 +279,7 @@ mod tests {
             .iter()
             .map(|Case(_, hostname, ..)| {
                 let json = format!(r#"{{"name":"l","port":443,"protocol":"HTTPS","hostname":"{hostname}"}}"#);
-                serde_json::from_str(&json).unwrap()
+                read_json(&json).unwrap()
             })
             .collect();
         let candidates: Vec<ListenerCandidate<'_>> = cases
@@ -418,7 +419,7 @@ mod tests {
         let mut specs: Vec<Listener> = Vec::new();
         for (index, (hostname, _)) in cases.iter().enumerate() {
             let json = format!(r#"{{"name":"l{index}","port":443,"protocol":"HTTPS"}}"#);
-            let mut spec: Listener = serde_json::from_str(&json).unwrap();
+            let mut spec: Listener = read_json(&json).unwrap();
             spec.hostname = hostname.map(str::to_owned);
             specs.push(spec);
         }

@@ -138,6 +138,7 @@ pub(super) fn fault(listener: &Listener, envoy_proxy: Option<&EnvoyProxy>, confi
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_json::read_json;
 
     #[test]
     fn container_port_already_in_use_is_shifted() {
@@ -160,7 +161,7 @@ mod tests {
         assert_eq!(container_port(1023, None, &config), 11_023);
         assert_eq!(container_port(1024, None, &config), 1024);
         assert_eq!(container_port(80, None, &host), 80);
-        let proxy: EnvoyProxy = serde_json::from_str(
+        let proxy: EnvoyProxy = read_json(
             r#"{"spec":{"provider":{"type":"Kubernetes","kubernetes":{"useListenerPortAsContainerPort":true}}}}"#,
         )
         .unwrap();
@@ -169,13 +170,13 @@ mod tests {
 
     #[test]
     fn reserved_port_is_rejected_with_use_listener_port_as_container_port() {
-        let keeps: EnvoyProxy = serde_json::from_str(
+        let keeps: EnvoyProxy = read_json(
             r#"{"spec":{"provider":{"type":"Kubernetes","kubernetes":{"useListenerPortAsContainerPort":true}}}}"#,
         )
         .unwrap();
         let refused = |protocol: &str, port: i32, envoy_proxy| {
             let json = format!(r#"{{"name":"l","port":{port},"protocol":"{protocol}"}}"#);
-            fault(&serde_json::from_str(&json).unwrap(), envoy_proxy, &Config::default()).is_some()
+            fault(&read_json(&json).unwrap(), envoy_proxy, &Config::default()).is_some()
         };
         assert!(refused("HTTP", 19_001, Some(&keeps)));
         assert!(!refused("HTTP", 19_004, Some(&keeps)));
@@ -188,7 +189,7 @@ mod tests {
         let mut ports = Ports::default();
         let mut open = |protocol: &str, port: i32| {
             let json = format!(r#"{{"name":"l","port":{port},"protocol":"{protocol}"}}"#);
-            let opened = ports.open(&serde_json::from_str(&json).unwrap(), "n/g/l".to_owned(), port);
+            let opened = ports.open(&read_json(&json).unwrap(), "n/g/l".to_owned(), port);
             opened.map(|opened| opened.ports[0].name.clone())
         };
         assert_eq!(open("HTTPS", 443).as_deref(), Some("https-443"));

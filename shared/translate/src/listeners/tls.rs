@@ -349,6 +349,7 @@ mod tests {
     use super::*;
     use crate::engine::view::Attachments;
     use crate::secrets::certificates::tests::secret as certificate;
+    use crate::test_json::read_json;
 
     fn check_listener(listener: &str, objects: Vec<AnyObject>) -> (Termination, Vec<String>) {
         let resources: Resources = objects.into_iter().collect();
@@ -362,7 +363,7 @@ mod tests {
         };
         let listener = format!(r#"{{"name":"l","port":443,{listener}}}"#);
         let mut faults = Vec::new();
-        let termination = check(&view, referrer, &serde_json::from_str(&listener).unwrap(), &mut faults);
+        let termination = check(&view, referrer, &read_json(&listener).unwrap(), &mut faults);
         let faults = faults
             .iter()
             .map(|fault| {
@@ -423,7 +424,7 @@ mod tests {
         secret.metadata.namespace = Some("certs".to_owned());
         let refused = check_listener(&https(elsewhere), vec![secret.clone().into()]).1;
         assert_eq!(refused, ["ResolvedRefs RefNotPermitted tls.certificateRefs[0]"]);
-        let grant: ReferenceGrant = serde_json::from_str(
+        let grant: ReferenceGrant = read_json(
             r#"{"metadata":{"name":"g","namespace":"certs"},"spec":{
                 "from":[{"group":"gateway.networking.k8s.io","kind":"Gateway","namespace":"infra"}],
                 "to":[{"group":"","kind":"Secret"}]}}"#,

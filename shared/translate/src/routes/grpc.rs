@@ -104,11 +104,13 @@ fn name_pattern(pattern: Option<String>, field: &str, any_name: &str) -> Result<
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
+
     use super::*;
 
     fn translate_match(json: serde_json::Value) -> Result<IrRoute, String> {
         let mut route = IrRoute::default();
-        let matched: GrpcRouteMatch = serde_json::from_value(json).unwrap();
+        let matched: GrpcRouteMatch = reading::read(&json).unwrap();
         matched
             .put_on(&mut route)
             .map_err(|fault| fault.diagnostic.path.to_string())?;

@@ -237,12 +237,14 @@ mod tests {
     use gateway_api::any_object::AnyObject;
     use gateway_api::config::Config;
     use gateway_api::kubernetes::cluster_trust_bundle::ClusterTrustBundle;
+    use gateway_documents::reading;
     use gateway_resources::Resources;
     use serde_json::json;
 
     use super::*;
     use crate::engine::view::Attachments;
     use crate::secrets::certificates::tests::pem;
+    use crate::test_json::read_json;
 
     fn read_refs(refs: &str, objects: Vec<AnyObject>) -> Result<CaCertificates, &'static str> {
         let resources: Resources = objects.into_iter().collect();
@@ -254,17 +256,12 @@ mod tests {
             kind: "Gateway",
             namespace: "infra",
         };
-        read(
-            &view,
-            from,
-            &serde_json::from_str::<Vec<ObjectReference>>(refs).unwrap(),
-        )
-        .map_err(|fault| fault.reason)
+        read(&view, from, &read_json::<Vec<ObjectReference>>(refs).unwrap()).map_err(|fault| fault.reason)
     }
 
     fn config_map(name: &str, key: &str, pem: &str) -> AnyObject {
         let json = json!({"metadata": {"name": name, "namespace": "infra"}, "data": {key: pem}});
-        serde_json::from_value::<ConfigMap>(json).unwrap().into()
+        reading::read::<ConfigMap>(&json).unwrap().into()
     }
 
     #[test]
@@ -283,7 +280,7 @@ mod tests {
     fn cluster_trust_bundle_is_resolved_without_namespace() {
         let all = pem("all.example.com");
         let bundle = json!({"metadata": {"name": "all"}, "spec": {"trustBundle": all}});
-        let bundle: ClusterTrustBundle = serde_json::from_value(bundle).unwrap();
+        let bundle: ClusterTrustBundle = reading::read(&bundle).unwrap();
         let refs = r#"[{"group":"certificates.k8s.io","kind":"ClusterTrustBundle","name":"all"}]"#;
         assert_eq!(read_refs(refs, vec![bundle.into()]), Ok(CaCertificates::Pem(all)));
         assert_eq!(read_refs(refs, vec![]), Err(INVALID_REF));

@@ -110,15 +110,17 @@ fn client_validation(
 mod tests {
     use gateway_api::config::Config;
     use gateway_api::kubernetes::config_map::ConfigMap;
+    use gateway_documents::reading;
     use gateway_resources::Resources;
 
     use super::*;
     use crate::engine::view::Attachments;
     use crate::secrets::certificates::tests::pem;
+    use crate::test_json::read_json;
 
     #[test]
     fn per_port_frontend_validation_overrides_the_default() {
-        let gateway: Gateway = serde_json::from_str(
+        let gateway: Gateway = read_json(
             r#"{"metadata":{"name":"edge","namespace":"infra"},"spec":{"gatewayClassName":"eg","tls":{"frontend":{
                 "default":{"validation":{"caCertificateRefs":[{"group":"","kind":"ConfigMap","name":"ca"}]}},
                 "perPort":[
@@ -128,7 +130,7 @@ mod tests {
         )
         .unwrap();
         let ca = serde_json::json!({"metadata": {"name": "ca", "namespace": "infra"}, "data": {"ca.crt": pem("ca")}});
-        let ca: ConfigMap = serde_json::from_value(ca).unwrap();
+        let ca: ConfigMap = reading::read(&ca).unwrap();
         let resources: Resources = [ca.into()].into_iter().collect();
         let attachments = Attachments::default();
         let config = Config::default();

@@ -135,9 +135,10 @@ mod tests {
 
     use super::*;
     use crate::engine::view::Attachments;
+    use crate::test_json::read_json;
 
     fn resolved_refs(reference: &str) -> Option<String> {
-        let gateway: Gateway = serde_json::from_str(&format!(
+        let gateway: Gateway = read_json(&format!(
             r#"{{"metadata":{{"name":"edge","namespace":"infra"}},
                 "spec":{{"gatewayClassName":"eg","tls":{{"backend":{{"clientCertificateRef":{reference}}}}}}}}}"#
         ))

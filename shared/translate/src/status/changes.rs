@@ -522,10 +522,11 @@ mod tests {
 
     use super::*;
     use crate::status::object::HeldFleets;
+    use crate::test_json::read_json;
     use crate::translate::{TranslationCache, translate};
 
     fn object<T: Object + serde::de::DeserializeOwned + Into<AnyObject>>(json: &str) -> AnyObject {
-        serde_json::from_str::<T>(json).unwrap().into()
+        read_json::<T>(json).unwrap().into()
     }
 
     fn gateway(name: &str) -> AnyObject {

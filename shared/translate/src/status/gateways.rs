@@ -267,6 +267,7 @@ mod tests {
     use super::*;
     use crate::fleets::fleet::AllowedNamespaces;
     use crate::parent::Parent;
+    use crate::test_json::read_json;
 
     fn listener(name: &str, accepted: bool) -> ListenerContext {
         let json = format!(r#"{{"name":"{name}","port":80,"protocol":"HTTP"}}"#);
@@ -276,7 +277,7 @@ mod tests {
             status::false_condition(ACCEPTED, "No", "", 4)
         };
         ListenerContext {
-            listener: serde_json::from_str(&json).unwrap(),
+            listener: read_json(&json).unwrap(),
             parent: Parent::gateway(ObjectKey::new("infra", "edge")),
             ir_name: Arc::from(format!("infra/edge/{name}")),
             supported_kinds: vec![RouteGroupKind {
@@ -296,7 +297,7 @@ mod tests {
     }
 
     fn context(listeners: Vec<ListenerContext>) -> GatewayContext {
-        let gateway: Gateway = serde_json::from_str(
+        let gateway: Gateway = read_json(
             r#"{"metadata":{"name":"edge","namespace":"infra","generation":4},"spec":{"gatewayClassName":"eg"}}"#,
         )
         .unwrap();

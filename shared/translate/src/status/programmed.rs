@@ -234,13 +234,14 @@ mod tests {
     use gateway_api::gateway_api::gateway::Gateway;
 
     use super::*;
+    use crate::test_json::read_json;
 
     fn context(addresses: &str) -> GatewayContext {
         let json = format!(
             r#"{{"metadata":{{"name":"edge","namespace":"infra","generation":4}},
                 "spec":{{"gatewayClassName":"eg","addresses":{addresses}}}}}"#
         );
-        let gateway: Gateway = serde_json::from_str(&json).unwrap();
+        let gateway: Gateway = read_json(&json).unwrap();
         GatewayContext {
             gateway: Arc::new(gateway),
             ir_key: Arc::from("infra/edge"),

@@ -33,9 +33,10 @@ pub(crate) fn translate(log: &api::ProxyHealthCheckLog) -> ProxyHealthCheckLog {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_json::read_json;
 
     fn read(json: &str) -> (bool, bool, Vec<String>) {
-        let log = translate(&serde_json::from_str(json).unwrap());
+        let log = translate(&read_json(json).unwrap());
         let files = log.file_sinks.into_iter().map(|file| file.path).collect();
         (
             log.always_log_health_check_failures,

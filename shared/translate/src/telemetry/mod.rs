@@ -157,13 +157,14 @@ mod tests {
 
     use super::*;
     use crate::engine::view::Attachments;
+    use crate::test_json::read_json;
 
     fn translated(telemetry: &str, objects: Vec<AnyObject>) -> FleetTelemetry {
         let proxy = format!(r#"{{"metadata":{{"name":"p","namespace":"infra"}},"spec":{{"telemetry":{telemetry}}}}}"#);
         let gateway = r#"{"metadata":{"name":"edge","namespace":"infra"},"spec":{"gatewayClassName":"eg"}}"#;
         let member = FleetGateway {
-            gateway: Arc::new(serde_json::from_str(gateway).unwrap()),
-            envoy_proxy: Some(Arc::new(serde_json::from_str(&proxy).unwrap())),
+            gateway: Arc::new(read_json(gateway).unwrap()),
+            envoy_proxy: Some(Arc::new(read_json(&proxy).unwrap())),
             own_envoy_proxy: None,
             own_faults: Vec::new(),
             warnings: Vec::new(),
@@ -189,8 +190,8 @@ mod tests {
             "addressType":"IPv4","ports":[{"name":"grpc","port":4317,"protocol":"TCP"}],
             "endpoints":[{"addresses":["10.0.0.1"]}]}"#;
         vec![
-            serde_json::from_str::<Service>(service).unwrap().into(),
-            serde_json::from_str::<EndpointSlice>(slice).unwrap().into(),
+            read_json::<Service>(service).unwrap().into(),
+            read_json::<EndpointSlice>(slice).unwrap().into(),
         ]
     }
 
@@ -231,7 +232,7 @@ mod tests {
             let port = format!(r#"{{"name":"grpc","port":4317,"appProtocol":"{app_protocol}"}}"#);
             let service =
                 format!(r#"{{"metadata":{{"name":"otel","namespace":"infra"}},"spec":{{"ports":[{port}]}}}}"#);
-            objects[0] = serde_json::from_str::<Service>(&service).unwrap().into();
+            objects[0] = read_json::<Service>(&service).unwrap().into();
             let tracing = translated(&telemetry, objects).tracing.unwrap();
             let setting = &tracing.destination.settings[0];
             assert_eq!(

@@ -6,6 +6,7 @@ use gateway_api::config::Config;
 use gateway_api::envoy_gateway::EnvoyGateway;
 use gateway_api::envoy_gateway::extension::XdsTranslatorHook as Hook;
 use gateway_api::extension_server::{HookRequest, HookResponse, HookResponses};
+use gateway_documents::reading;
 use gateway_ir::xds::Xds;
 use gateway_proto::extension as api;
 use prost::Message as _;
@@ -32,11 +33,11 @@ fn ir() -> Arc<Xds> {
     ];
     let listener = json!({"name": "n/g/http", "address": "0.0.0.0", "port": 80, "hostnames": ["*"], "routes": routes,
         "path": {"mergeSlashes": true}});
-    Arc::new(serde_json::from_value(json!({"http": [listener]})).unwrap())
+    Arc::new(reading::read(&json!({"http": [listener]})).unwrap())
 }
 
 fn options(servers: serde_json::Value) -> XdsBuildOptions {
-    let file: EnvoyGateway = serde_json::from_value(json!({"extensionManagers": servers})).unwrap();
+    let file: EnvoyGateway = reading::read(&json!({"extensionManagers": servers})).unwrap();
     XdsBuildOptions::from(&Config::new(&file))
 }
 

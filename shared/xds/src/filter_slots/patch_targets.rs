@@ -232,6 +232,7 @@ fn fields_of_filters() -> Option<BTreeSet<String>> {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::json;
 
     use super::*;
@@ -254,7 +255,7 @@ mod tests {
     fn assert_touches(kind: ResourceType, expected: bool, operations: &[Value]) {
         for operation in operations {
             let patch = json!({"type": kind.type_url(), "name": "cors", "operation": operation});
-            let patch = serde_json::from_value(patch).unwrap();
+            let patch = reading::read(&patch).unwrap();
             assert_eq!(may_touch_filters(&patch), expected, "{operation}");
         }
     }

@@ -162,6 +162,7 @@ fn put_sorted(out: &mut Vec<u8>, put_entries: impl FnOnce(&mut Vec<u8>)) {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use prost::Message as _;
     use serde_json::json;
 
@@ -187,7 +188,7 @@ mod tests {
         let made = with_metadata(
             encode(&cluster),
             MetadataOwner::Cluster,
-            Some(&serde_json::from_value(source).unwrap()),
+            Some(&reading::read(&source).unwrap()),
         );
         assert_eq!(made, encode(&Cluster::decode(made.as_slice()).unwrap()));
         let object = json!({"kind": "Service", "name": "cart", "namespace": "", "sectionName": "80", "annotations": {"a": long, "b": ""}});

@@ -407,6 +407,7 @@ fn is_ads_with_unlimited_wait(config_source: &Map<String, Value>) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use proptest::collection::vec;
     use proptest::prelude::{ProptestConfig, prop_assert, prop_assert_eq, proptest};
     use proptest::sample::select;
@@ -417,7 +418,7 @@ mod tests {
     fn policy(name: &str, patches: &[(&str, Value)]) -> EnvoyPatchPolicy {
         let patch = |(name, operation): &(&str, Value)| json!({"type": ResourceType::Cluster.type_url(), "name": name, "operation": operation});
         let patches: Vec<Value> = patches.iter().map(patch).collect();
-        serde_json::from_value(json!({"name": name, "namespace": "infra", "jsonPatches": patches})).unwrap()
+        reading::read(&json!({"name": name, "namespace": "infra", "jsonPatches": patches})).unwrap()
     }
 
     #[test]
@@ -500,7 +501,7 @@ mod tests {
     }
 
     fn patch(kind: ResourceType, name: &str, operation: &Value) -> JsonPatchConfig {
-        serde_json::from_value(json!({"type": kind.type_url(), "name": name, "operation": operation})).unwrap()
+        reading::read(&json!({"type": kind.type_url(), "name": name, "operation": operation})).unwrap()
     }
 
     fn policy_with(json_patches: Vec<JsonPatchConfig>) -> EnvoyPatchPolicy {

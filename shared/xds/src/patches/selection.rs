@@ -169,6 +169,7 @@ impl<'p> NameTest<'p> {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::json;
 
     use super::*;
@@ -213,7 +214,7 @@ mod tests {
                 json!({"op": "remove", "jsonPath": path}),
                 json!({"op": "add", "jsonPath": path, "path": "field", "value": 1}),
             ] {
-                let operation: JsonPatchOperation = serde_json::from_value(operation).unwrap();
+                let operation: JsonPatchOperation = reading::read(&operation).unwrap();
                 let expected = target_pointers(&json, &operation);
                 assert_eq!(pointers(KIND, &json, false, &operation), expected, "{path}");
             }

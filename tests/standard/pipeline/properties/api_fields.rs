@@ -8,6 +8,7 @@
     reason = "a test that can't go on has failed"
 )]
 
+use std::error::Error;
 use std::path::Path;
 use std::str::FromStr;
 
@@ -18,6 +19,7 @@ use gateway_api::envoy_extension_policy::EnvoyExtensionPolicy;
 use gateway_api::envoy_patch_policy::EnvoyPatchPolicy;
 use gateway_api::kubernetes::metadata::{self, Object, Timestamp};
 use gateway_api::security_policy::SecurityPolicy;
+use gateway_documents::reading;
 use gateway_resources::decode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -43,7 +45,7 @@ struct PolicyKind {
     kind: &'static str,
     plural: &'static str,
     /// Reads an object and writes it again.
-    round_trip: fn(Value) -> serde_json::Result<Value>,
+    round_trip: fn(&Value) -> Result<Value, Box<dyn Error>>,
 }
 
 const POLICIES: &[PolicyKind] = &[
@@ -58,7 +60,7 @@ const fn policy<T: Object + Serialize + DeserializeOwned>() -> PolicyKind {
     PolicyKind {
         kind: T::KIND,
         plural: T::PLURAL,
-        round_trip: |object| metadata::manifest(&serde_json::from_value::<T>(object)?),
+        round_trip: |object| Ok(metadata::manifest(&reading::read::<T>(object)?)?),
     }
 }
 
@@ -143,7 +145,7 @@ fn every_policy_field_survives_a_round_trip() {
             let mut sample = sample(&schema, "", round);
             sample["apiVersion"] = "gateway.envoyproxy.io/v1alpha1".into();
             sample["kind"] = (*kind).into();
-            match round_trip(sample.clone()) {
+            match round_trip(&sample) {
                 Ok(found) => compare(kind, "", &sample, &found, &mut faults),
                 Err(error) => faults.push(format!("{kind}: {error}")),
             }
@@ -299,7 +301,7 @@ fn golden_policies_survive_a_round_trip() {
             compared += 1;
             normalize_field_case(&mut object, schema);
             let source = format!("{case_name} {}", object["metadata"]["name"]);
-            match (policy.round_trip)(object.clone()) {
+            match (policy.round_trip)(&object) {
                 Ok(found) => compare(&source, "", &object, &found, &mut faults),
                 Err(error) => faults.push(format!("{source}: {error}")),
             }

@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use gateway_api::config::Config;
 use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_documents::reading;
 use gateway_infra::render::render;
 use gateway_infra::settings::InfraSettings;
 use gateway_pipeline::{self as pipeline, Cache};
@@ -24,6 +25,7 @@ use gateway_resources::{Resources, crds};
 use gateway_translate::backends::backend;
 use gateway_translate::fleets::envoy_proxy;
 use gateway_xds::table::XdsResources;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 /// Fields that can't be varied alone: other values are rejected, other fields would have to change too, or they are the
@@ -229,20 +231,23 @@ fn envoy_proxies() -> Vec<String> {
         .collect()
 }
 
+fn read_yaml<T: DeserializeOwned>(text: &str) -> T {
+    let written = serde_yaml::from_str(text).expect("YAML");
+    reading::read(&written).expect("the fields fit their types")
+}
+
 /// The fields of an EnvoyProxy that are reported as having no effect.
 pub(super) fn reported_envoy_proxy_fields() -> BTreeSet<&'static str> {
     // Standalone mode renders no objects.
     let of_host = "{provider: {type: Host, host: {envoyVersion: 1.39.0}}}".to_owned();
     let specs = envoy_proxies().into_iter().chain([of_host]);
-    let specs = specs.map(|text| serde_yaml::from_str(&text).expect("an EnvoyProxy"));
+    let specs = specs.map(|text| read_yaml(&text));
     specs.flat_map(|spec| envoy_proxy::without_effect(&spec)).collect()
 }
 
 /// The same of a Backend.
 pub(super) fn reported_backend_fields() -> BTreeSet<&'static str> {
-    let specs = BACKENDS
-        .iter()
-        .map(|text| serde_yaml::from_str(text).expect("a Backend"));
+    let specs = BACKENDS.iter().map(|text| read_yaml(text));
     specs.filter_map(|spec| backend::without_effect(&spec)).collect()
 }
 
@@ -572,7 +577,7 @@ impl Fixture {
             route,
         ];
         let configuration = "{extensionApis: {enableBackend: true, enableLua: true}, envoyProxy: {telemetry: {requestID: {tracing: Pack}}}}";
-        let configuration: EnvoyGateway = serde_yaml::from_str(configuration).expect("a configuration");
+        let configuration: EnvoyGateway = read_yaml(configuration);
         let settings = InfraSettings {
             file: Arc::new(configuration.clone()),
             controller_namespace: "envoy-gateway-system".to_owned(),

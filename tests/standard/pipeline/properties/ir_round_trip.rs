@@ -7,6 +7,8 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use gateway_api::duration::Duration;
+use gateway_documents::field_path::FieldPath;
+use gateway_documents::reading::{ReadError, ReadErrorKind, read_with_unknown_fields};
 use gateway_ir::infra::Infra;
 use gateway_ir::xds::Xds;
 use serde::Serialize;
@@ -119,23 +121,35 @@ fn without_nulls(value: &Value) -> Value {
     }
 }
 
+/// The decoded value and its unknown fields. As in YAML, a string field may hold a number without quotes.
+fn decode<T: DeserializeOwned>(mut json: serde_json::Value) -> (Result<T, ReadError>, Vec<FieldPath>) {
+    loop {
+        let (decoded, unknown) = read_with_unknown_fields(&json);
+        if let Err(error) = &decoded
+            && error.kind() == ReadErrorKind::ExpectedString
+            && let Some(field) = error.path().get_mut(&mut json)
+            && field.is_number()
+        {
+            *field = field.to_string().into();
+        } else {
+            return (decoded, unknown);
+        }
+    }
+}
+
 /// What goes wrong when `document` is decoded as `T` and encoded again.
 fn round_trip_error<T: Serialize + DeserializeOwned>(document: &Value) -> Option<String> {
-    let text = match serde_yaml::to_string(&without_nulls(document)) {
-        Ok(text) => text,
-        Err(error) => return Some(format!("not YAML: {error}")),
+    let json = match serde_json::to_value(without_nulls(document)) {
+        Ok(json) => json,
+        Err(error) => return Some(format!("not JSON: {error}")),
     };
-    let mut unknown = Vec::new();
-    let mut note = |path: serde_ignored::Path<'_>| {
-        let path = path.to_string();
-        if !path.ends_with(".config.?.apiVersion") && !path.ends_with(".config.?.kind") {
-            unknown.push(path);
-        }
-    };
-    let decoded: T = match serde_ignored::deserialize(serde_yaml::Deserializer::from_str(&text), &mut note) {
+    let (decoded, unknown) = decode::<T>(json);
+    let decoded = match decoded {
         Ok(decoded) => decoded,
         Err(error) => return Some(format!("not decoded: {error}")),
     };
+    let mut unknown: Vec<String> = unknown.iter().map(ToString::to_string).collect();
+    unknown.retain(|path| !path.ends_with(".config.apiVersion") && !path.ends_with(".config.kind"));
     if !unknown.is_empty() {
         return Some(format!("unknown fields: {}", unknown.join(", ")));
     }
@@ -155,7 +169,7 @@ const REFUSED: &[(&str, &str)] = &[
     ("xds/backend-tls-settings", "duplicate field `caCertificate`"),
     (
         "xds/client-ip-detection",
-        "unknown fields: http.3.clientIPDetection.?.xForwardedFor.?.trustedCidrs",
+        "unknown fields: http[3].clientIPDetection.xForwardedFor.trustedCidrs",
     ),
     ("xds/cors", "there is nothing to repeat before a repetition"),
     ("xds/tcproute-mtls", "duplicate field `caCertificate`"),

@@ -218,6 +218,7 @@ fn own_setting(section: &str, steps: &[&str]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::json;
 
     use super::*;
@@ -231,7 +232,7 @@ mod tests {
             name: "a".into(),
         };
         let failure = ActionFailure::refused(&id, "why", vec![field.to_owned()], is_immutable);
-        failure.describe(Some(&serde_json::from_value(fleet).unwrap()))
+        failure.describe(Some(&reading::read(&fleet).unwrap()))
     }
 
     #[test]

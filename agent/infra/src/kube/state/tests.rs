@@ -10,6 +10,7 @@ use gateway_api::envoy_gateway::defaults::CONTROLLER_NAME;
 use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::gateway_api::gateway_class::GatewayClass;
+use gateway_documents::reading;
 use gateway_infra::object::InfraKind;
 use gateway_infra::settings::InfraSettings;
 use gateway_resources::Resources;
@@ -34,7 +35,7 @@ fn services() -> WatchId {
 }
 
 fn settings() -> InfraSettings {
-    let file: EnvoyGateway = serde_json::from_value(json!({})).unwrap();
+    let file: EnvoyGateway = reading::read(&json!({})).unwrap();
     InfraSettings {
         file: Arc::new(file),
         controller_namespace: NAMESPACE.to_owned(),
@@ -118,7 +119,7 @@ fn simulate(action: Action, steps: &mut Vec<String>) -> Option<CompletedStep> {
             steps.push(format!("apply {:?}", apply.id.kind));
             let mut content = serde_json::Value::clone(&apply.content);
             content["metadata"]["uid"] = json!("uid");
-            let (id, existing) = LiveObject::read(apply.id.kind, serde_json::from_value(content).unwrap()).unwrap();
+            let (id, existing) = LiveObject::read(apply.id.kind, reading::read(&content).unwrap()).unwrap();
             Some(CompletedStep::Applied {
                 id,
                 hash: apply.hash,
@@ -131,7 +132,7 @@ fn simulate(action: Action, steps: &mut Vec<String>) -> Option<CompletedStep> {
 
 fn class() -> AnyObject {
     let json = json!({"metadata": {"name": "eg", "uid": "class"}, "spec": {"controllerName": CONTROLLER_NAME}});
-    serde_json::from_value::<GatewayClass>(json).unwrap().into()
+    reading::read::<GatewayClass>(&json).unwrap().into()
 }
 
 /// The class, with the EnvoyProxy `n/p` as its parameters.
@@ -140,12 +141,12 @@ fn class_with_parameters() -> AnyObject {
         "controllerName": CONTROLLER_NAME,
         "parametersRef": {"group": "gateway.envoyproxy.io", "kind": "EnvoyProxy", "name": "p", "namespace": "n"},
     }});
-    serde_json::from_value::<GatewayClass>(json).unwrap().into()
+    reading::read::<GatewayClass>(&json).unwrap().into()
 }
 
 fn parameters(name: &str, spec: serde_json::Value) -> AnyObject {
     let json = json!({"metadata": {"name": name, "namespace": "n"}, "spec": spec});
-    serde_json::from_value::<EnvoyProxy>(json).unwrap().into()
+    reading::read::<EnvoyProxy>(&json).unwrap().into()
 }
 
 fn gateway(addresses: serde_json::Value) -> AnyObject {
@@ -157,7 +158,7 @@ fn gateway(addresses: serde_json::Value) -> AnyObject {
             "listeners": [{"name": "http", "port": 80, "protocol": "HTTP"}],
         },
     });
-    serde_json::from_value::<Gateway>(json).unwrap().into()
+    reading::read::<Gateway>(&json).unwrap().into()
 }
 
 /// A Gateway with the EnvoyProxy `n/edge` of its own.
@@ -172,7 +173,7 @@ fn gateway_with_parameters(name: &str) -> AnyObject {
             "listeners": [{"name": "http", "port": 80, "protocol": "HTTP"}],
         },
     });
-    serde_json::from_value::<Gateway>(json).unwrap().into()
+    reading::read::<Gateway>(&json).unwrap().into()
 }
 
 const APPLY_ALL: [&str; 4] = [
@@ -263,7 +264,7 @@ fn orphaned_fleet_is_checked_only_once_the_input_is_complete() {
         "gateway.envoyproxy.io/owning-gateway-namespace": "n", "gateway.envoyproxy.io/owning-gateway-name": "old",
     }}});
     let found: (InfraObjectId, LiveObject) =
-        LiveObject::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
+        LiveObject::read(InfraKind::Service, reading::read(&service).unwrap()).unwrap();
     let mut world = World::new();
     world.translated(vec![class()], false);
     world
@@ -465,7 +466,7 @@ fn fleet_applies_service_once_name_conflict_ends() {
         "gateway.envoyproxy.io/owning-gateway-namespace": "n", "gateway.envoyproxy.io/owning-gateway-name": "a",
     }}});
     let (id, found): (InfraObjectId, LiveObject) =
-        LiveObject::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
+        LiveObject::read(InfraKind::Service, reading::read(&service).unwrap()).unwrap();
     let fixed = json!({"provider": {"type": "Kubernetes", "kubernetes": {"envoyService": {"name": "edge"}}}});
     let mut world = World::new();
     world.translated(
@@ -490,7 +491,7 @@ fn name_conflict_is_won_by_live_owner_even_if_listed_late() {
         "gateway.envoyproxy.io/owning-gateway-namespace": "n", "gateway.envoyproxy.io/owning-gateway-name": "b",
     }}});
     let found: (InfraObjectId, LiveObject) =
-        LiveObject::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
+        LiveObject::read(InfraKind::Service, reading::read(&service).unwrap()).unwrap();
     let mut world = World::new();
     let objects = vec![
         class(),
@@ -520,7 +521,7 @@ fn non_leader_drops_state_of_deleted_fleets() {
         "gateway.envoyproxy.io/owning-gateway-namespace": "n", "gateway.envoyproxy.io/owning-gateway-name": "g",
     }}});
     let (id, found): (InfraObjectId, LiveObject) =
-        LiveObject::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
+        LiveObject::read(InfraKind::Service, reading::read(&service).unwrap()).unwrap();
     world.state.on_watch_event(WatchEvent::Objects(
         services(),
         WatchChange::Listed(vec![(id.clone(), found)]),
@@ -593,7 +594,7 @@ fn with_account(gateways: &[&str]) -> Vec<AnyObject> {
         let listeners = json!([{"name": "http", "port": 80, "protocol": "HTTP"}]);
         let metadata = json!({"name": name, "namespace": "n", "uid": name});
         let json = json!({"metadata": metadata, "spec": {"gatewayClassName": "eg", "listeners": listeners}});
-        serde_json::from_value::<Gateway>(json).unwrap().into()
+        reading::read::<Gateway>(&json).unwrap().into()
     };
     [class_with_parameters(), parameters("p", spec)]
         .into_iter()

@@ -1,10 +1,11 @@
 //! Tests of merging and validating EnvoyProxies.
 
 use super::*;
+use crate::test_json::read_json;
 
 fn proxy(name: &str, spec: &str) -> Arc<EnvoyProxy> {
     Arc::new(
-        serde_json::from_str(&format!(
+        read_json(&format!(
             r#"{{"metadata":{{"name":"{name}","namespace":"n"}},"spec":{spec}}}"#
         ))
         .unwrap(),
@@ -12,7 +13,7 @@ fn proxy(name: &str, spec: &str) -> Arc<EnvoyProxy> {
 }
 
 fn fault_paths(spec: &str) -> Vec<String> {
-    validate(&serde_json::from_str(spec).unwrap(), &Config::default())
+    validate(&read_json(spec).unwrap(), &Config::default())
         .iter()
         .map(|fault| fault.path.to_string())
         .collect()
@@ -28,7 +29,7 @@ fn gateway_envoy_proxy_replaces_that_of_class_without_merge_type() {
 
 #[test]
 fn json_merge_inherits_unset_fields_from_class_and_default() {
-    let default: EnvoyProxySpec = serde_json::from_str(r#"{"preserveRouteOrder":true,"concurrency":9}"#).unwrap();
+    let default: EnvoyProxySpec = read_json(r#"{"preserveRouteOrder":true,"concurrency":9}"#).unwrap();
     let class = proxy("class", r#"{"concurrency":4,"ipFamily":"IPv6"}"#);
     let gateway = proxy("gateway", r#"{"concurrency":2,"mergeType":"JSONMerge"}"#);
     let merged = effective(Some(&default), Some(&class), Some(&gateway))
@@ -115,7 +116,7 @@ fn incomplete_access_log_settings_are_rejected_and_metrics_settings_are_ignored(
             "spec.telemetry.accessLog.settings[0].sinks[2].openTelemetry",
         ]
     );
-    let ignored = warnings(&serde_json::from_str(spec).unwrap(), &Config::default());
+    let ignored = warnings(&read_json(spec).unwrap(), &Config::default());
     let paths: Vec<String> = ignored.iter().map(|warning| warning.path.to_string()).collect();
     assert_eq!(
         paths,
@@ -142,7 +143,7 @@ fn filter_order_with_a_cycle_is_rejected() {
 
 #[test]
 fn backend_tls_fingerprints_are_listed_as_without_effect() {
-    let spec: EnvoyProxySpec = serde_json::from_value(serde_json::json!({
+    let spec: EnvoyProxySpec = read(&serde_json::json!({
         "concurrency": 2,
         "backendTLS": {"fingerprints": ["JA3"]},
     }))
@@ -157,7 +158,7 @@ fn zipkin_service_name_and_collector_socket_buffer_are_listed_as_without_effect(
         let settings = serde_json::json!({"connection": {"socketBufferLimit": "1Ki"}});
         let provider = serde_json::json!({"type": kind, "serviceName": "edge", "backendSettings": settings});
         let spec = serde_json::json!({"telemetry": {"tracing": {"provider": provider}}});
-        without_effect(&serde_json::from_value(spec).unwrap())
+        without_effect(&read(&spec).unwrap())
     };
     let buffer = "telemetry.tracing.provider.backendSettings.connection.socketBufferLimit";
     assert_eq!(ignored("Datadog"), [buffer]);

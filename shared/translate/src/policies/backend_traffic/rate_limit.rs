@@ -474,12 +474,13 @@ fn source_cidr_match(spec: &RateLimitSourceMatch) -> Option<CidrMatch> {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::json;
 
     use super::*;
 
     fn translate_json(spec: serde_json::Value) -> Result<RateLimit, String> {
-        let spec: RateLimitSpec = serde_json::from_value(spec).unwrap();
+        let spec: RateLimitSpec = reading::read(&spec).unwrap();
         rate_limit(&spec, &ObjectKey::new("shop", "limits"), || {
             Some("no service".to_owned())
         })

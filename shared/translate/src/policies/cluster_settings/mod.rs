@@ -208,12 +208,13 @@ impl FaultCollector<'_> {
 
 #[cfg(test)]
 mod tests {
+    use gateway_documents::reading;
     use serde_json::json;
 
     use super::*;
 
     fn faults(settings: Value) -> Vec<String> {
-        let settings: ClusterSettings = serde_json::from_value(settings).unwrap();
+        let settings: ClusterSettings = reading::read(&settings).unwrap();
         let mut faults = Vec::new();
         let _ = features(&settings, &mut faults);
         faults.into_iter().map(|fault| fault.path.to_string()).collect()

@@ -116,6 +116,7 @@ fn fault(field: FieldPath, message: String) -> RouteFault {
 mod tests {
     use gateway_api::envoy_gateway::behavior::Behavior;
     use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+    use gateway_documents::reading;
     use serde_json::{Value, json};
 
     use super::*;
@@ -124,7 +125,7 @@ mod tests {
     fn translate_json(behavior: Behavior, session: Value) -> Value {
         let conventions = Conventions::new(behavior, EnvoyVersion::DEFAULT);
         match session_persistence(
-            &serde_json::from_value(session).unwrap(),
+            &reading::read(&session).unwrap(),
             "httproute/default/route-1/rule/0",
             conventions,
         ) {
