@@ -1,6 +1,9 @@
 //! Why the OIDC filter failed a login. Its response code details quote the client's query and the provider's response,
 //! so they can have tokens, and any text that a client chooses.
 
+use serde::de::IgnoredAny;
+use serde_json::Value;
+
 /// How the details begin if the token endpoint's response is missing or unusable, with their meaning unless they quote
 /// a status or an error code.
 const TOKEN_FAILURES: [(&str, LoginFailure); 5] = [
@@ -241,6 +244,55 @@ pub fn without_quotes(details: &str) -> String {
     kept
 }
 
+/// A `line` of an access log in any format, in which the details that quote the provider are [`without_quotes`].
+#[doc(hidden)]
+pub fn line_without_quotes(mut line: String) -> String {
+    let mut position = 0;
+    while let Some(start) = find_quoting_details(&line, position) {
+        let rest = line.get(start..).unwrap_or_default();
+        let (length, kept) = match serde_json::from_str::<IgnoredAny>(&line)
+            .ok()
+            .and_then(|_| json_string(rest))
+        {
+            Some((length, details)) => {
+                let kept = Value::from(without_quotes(&details.replace(' ', "_"))).to_string();
+                (length, kept.get(1..kept.len() - 1).unwrap_or_default().to_owned())
+            }
+            None => {
+                // With ALLOW_WHITESPACES, nothing shows where the details end.
+                let has_underscores = rest.split(' ').next().is_some_and(|word| word.contains('_'));
+                let length = match rest.find(' ') {
+                    Some(space) if has_underscores => space,
+                    _ => rest.len(),
+                };
+                (
+                    length,
+                    without_quotes(&rest.get(..length).unwrap_or(rest).replace(' ', "_")),
+                )
+            }
+        };
+        line.replace_range(start..start + length, &kept);
+        position = start + 1;
+    }
+    line
+}
+
+/// Where the first details with a quote of the provider begin in `line`, from `position` on.
+fn find_quoting_details(line: &str, position: usize) -> Option<usize> {
+    let rest = line.get(position..)?;
+    let starts = TOKEN_FAILURES.iter().map(|(start, _)| *start).chain([CALLBACK_ERROR]);
+    let found = starts.flat_map(|start| [rest.find(start), rest.find(&start.replace('_', " "))]);
+    Some(position + found.flatten().min()?)
+}
+
+/// The length and the content of the rest of the JSON string in which `text` begins.
+fn json_string(text: &str) -> Option<(usize, String)> {
+    let quoted = format!("\"{text}");
+    let mut strings = serde_json::Deserializer::from_str(&quoted).into_iter::<String>();
+    let content = strings.next()?.ok()?;
+    Some((strings.byte_offset().checked_sub(2)?, content))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -323,5 +375,30 @@ mod tests {
         let details = "upstream_reset_before_response_started{remote_connection_failure|delayed_connect_error:_111}";
         assert_eq!(without_quotes(details), details);
         assert_eq!(LoginFailure::of(details), None);
+    }
+
+    #[test]
+    fn log_line_in_any_format_loses_the_response_of_the_provider_and_keeps_its_other_fields() {
+        let sentence = "No_default_or_explicit_access_token_expiration_found_in_the_token_exchange_response";
+        let details = format!(r#"{sentence}:_{{"access_token":"HUSH","refresh_token":"HUSH"}}"#);
+        let json =
+            |agent: &str, details: &str| serde_json::json!({"a": agent, "details": details, "z": 401}).to_string();
+        for (line, wanted) in [
+            (json("curl", &details), json("curl", sentence)),
+            (json("curl", &details.replace('_', " ")), json("curl", sentence)),
+            (json(CALLBACK_ERROR, &details), json(CALLBACK_ERROR, sentence)),
+            (format!("GET / 401 {details} 7ms"), format!("GET / 401 {sentence} 7ms")),
+            (
+                format!("GET / 401 {} 7ms", details.replace('_', " ")),
+                format!("GET / 401 {sentence}"),
+            ),
+            (
+                format!(r#"{{"details":"{details}"}}"#),
+                format!(r#"{{"details":"{sentence}"#),
+            ),
+            (json("curl", "via_upstream"), json("curl", "via_upstream")),
+        ] {
+            assert_eq!(line_without_quotes(line), wanted);
+        }
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::stream::{BoxStream, select_all};
 use futures::{AsyncBufReadExt as _, StreamExt as _};
 use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_evidence::login_failure::line_without_quotes;
 use gateway_findings::escape::one_line;
 use gateway_findings::shell::ShellCommand;
 use gateway_inspect::access_log::{AccessLogReader, AccessLogRequest, AccessLogSetup, LogSelection};
@@ -399,6 +400,13 @@ pub(in crate::commands) fn read(
     since: Option<Duration>,
     mut each: impl FnMut(LogEvent) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
+    // Envoy logs the response of an OIDC provider that it can't use, with the tokens.
+    let mut each = |mut event: LogEvent| {
+        if let LogEvent::Lines(log) = &mut event {
+            log.lines = log.lines.drain(..).map(line_without_quotes).collect();
+        }
+        each(event)
+    };
     if let Some(bundle) = client.bundle()
         && !request.follow
     {
