@@ -1,5 +1,6 @@
 //! The store: typed tables, the indexes over them, and what differs between two versions of it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_api::any_object::AnyObject;
@@ -85,6 +86,8 @@ macro_rules! store {
             runtime_flags: Option<Arc<RuntimeFlags>>,
             answers: Arc<HookResponses>,
             now: Option<Timestamp>,
+            /// The objects of which some fleets are served another version, and those versions by IR key.
+            fleet_versions: OrdMap<(ObjectKind, ObjectKey), BTreeMap<Arc<str>, AnyObject>>,
         }
 
         impl Resources {
@@ -95,7 +98,9 @@ macro_rules! store {
 
             /// Inserts an object, replacing any with the same kind and key.
             pub fn insert(&mut self, object: AnyObject) {
-                self.remove_from_indexes(object.row(), &object.key());
+                let key = object.key();
+                self.remove_fleet_versions(object.row(), &key);
+                self.remove_from_indexes(object.row(), &key);
                 self.add_to_indexes(&object);
                 match object {
                     $(AnyObject::$kind(object) => self.$table.insert(object),)+
@@ -105,7 +110,11 @@ macro_rules! store {
 
             /// Removes the object of `kind` (as in a manifest) under `key`, and returns whether it existed.
             pub fn remove_key(&mut self, kind: &str, key: &ObjectKey) -> bool {
-                match ObjectKind::named(kind) {
+                let row = ObjectKind::named(kind);
+                if let Some(row) = row {
+                    self.remove_fleet_versions(row, key);
+                }
+                match row {
                     $(Some(ObjectKind::$kind) => {
                         self.remove_from_indexes(ObjectKind::$kind, key);
                         self.$table.remove(key).is_some()
@@ -197,6 +206,41 @@ impl Resources {
     /// Whether there are no objects.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
+    }
+
+    /// Lets only the fleet `ir_key` be translated with this version of an object, until the object is replaced or removed.
+    #[doc(hidden)]
+    pub fn insert_for_fleet(&mut self, ir_key: &Arc<str>, object: AnyObject) {
+        let versions = self.fleet_versions.entry((object.row(), object.key())).or_default();
+        versions.insert(Arc::clone(ir_key), object);
+    }
+
+    /// What [`Self::insert_for_fleet`] has inserted, with the IR keys.
+    #[doc(hidden)]
+    pub fn fleet_versions(&self) -> impl Iterator<Item = (&Arc<str>, &AnyObject)> {
+        self.fleet_versions.values().flatten()
+    }
+
+    /// The objects as the fleet `ir_key` is translated with them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_fleet(&self, ir_key: &str) -> Self {
+        let mut of_fleet = Self {
+            fleet_versions: OrdMap::new(),
+            ..self.clone()
+        };
+        for versions in self.fleet_versions.values() {
+            if let Some(object) = versions.get(ir_key) {
+                of_fleet.insert(object.clone());
+            }
+        }
+        of_fleet
+    }
+
+    fn remove_fleet_versions(&mut self, kind: ObjectKind, key: &ObjectKey) {
+        if !self.fleet_versions.is_empty() {
+            self.fleet_versions.remove(&(kind, key.clone()));
+        }
     }
 
     /// Puts an object into the indexes.

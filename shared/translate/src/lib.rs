@@ -12,6 +12,7 @@ pub mod backends;
 pub mod budget;
 pub mod decision;
 pub mod engine;
+mod fleet_versions;
 pub mod fleets;
 pub mod ignored_fields;
 mod ip_family;

@@ -20,7 +20,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::budget::admission::{self, Admission};
 use super::budget::cost::Cost;
 use super::budget::large_policies::LargePolicies;
-use super::budget::ledger::{Claim, Ledger};
+use super::budget::ledger::{Claim, Ledger, Usage};
 use super::budget::limits::Limits;
 use super::decision::{ParentOutcome, RouteFragment, RouteKind};
 use super::engine::assembly::{Assembly, ListenerSummary, RouteId};
@@ -30,6 +30,7 @@ use super::engine::memo::Memo;
 use super::engine::parent_index::{self, ParentIndex};
 use super::engine::policy_index::{Decider, PolicyIndex};
 use super::engine::view::{Attachments, Reads, TrackedResources};
+use super::fleet_versions::{self, FleetInputs, InputKey};
 use super::fleets::classes::{self, ClassDecision};
 use super::fleets::fleet::{Fleet, GatewayContext};
 use super::fleets::{self, FleetPlan};
@@ -151,6 +152,7 @@ impl Translation {
 #[derive(Clone, Debug, Default)]
 pub struct TranslationCache {
     resources: Resources,
+    fleet_inputs: FleetInputs,
     fleets: Memo<Arc<str>, Fleet>,
     routes: Memo<RouteId, RouteFragment>,
     plans: Vec<FleetPlan>,
@@ -186,6 +188,39 @@ impl TranslationCache {
     /// A fresh view for the translation of a route.
     fn route_view<'a>(&'a self, resources: &'a Resources, config: &'a Config) -> TrackedResources<'a> {
         TrackedResources::new(resources, &self.attachments, config).with_parents(&self.parents)
+    }
+
+    /// Translates the route `id`, at each parent with the objects of that parent's fleet. Also returns what it has read.
+    fn admit_route(
+        &self,
+        resources: &Resources,
+        config: &Config,
+        id: &RouteId,
+        room: Usage,
+        large_policies: &mut BTreeMap<InputKey, LargePolicies>,
+    ) -> Option<(Admission, Reads)> {
+        let parents = self.route_view(resources, config);
+        let mut merged: Option<(Admission, Reads)> = None;
+        for key in self.fleet_inputs.of_route(&parents, resources, id) {
+            let of_fleet = key.as_deref().and_then(|ir_key| self.fleet_inputs.get(ir_key));
+            let resources = of_fleet.unwrap_or(resources);
+            let large_policies = large_policies.entry(key.clone()).or_default();
+
+            let view = self.route_view(resources, config);
+            view.swap_large_policies(large_policies);
+            let admission = admission::admit(&view, resources, id, room);
+            view.swap_large_policies(large_policies);
+            let admission = admission?;
+            let reads = view.into_all_reads();
+
+            if let Some((merged, all_reads)) = &mut merged {
+                self.fleet_inputs.merge(&parents, id, merged, (&key, admission));
+                all_reads.extend(reads);
+            } else {
+                merged = Some((admission, reads));
+            }
+        }
+        merged
     }
 
     /// Stores a new fleet's Gateways and listeners for its routes, and adds the parts that differ to `changes`.
@@ -282,6 +317,9 @@ impl TranslationCache {
 /// The result is the same as with an empty cache.
 pub fn translate(resources: &Resources, config: &Config, cache: &mut TranslationCache) -> Translation {
     let mut changes = Changes::between(&cache.resources, resources);
+    let old_inputs = std::mem::replace(&mut cache.fleet_inputs, FleetInputs::of(resources));
+    let new_inputs = (&cache.fleet_inputs, resources);
+    old_inputs.add_changes(&cache.resources, new_inputs, &cache.last.fleets, &mut changes);
     let mut touched = FxHashSet::default();
     let classes = if changes.has_object_of(&classes::INPUTS) {
         classes::decide(resources, config)
@@ -338,17 +376,23 @@ fn update_fleet(
     cache: &mut TranslationCache,
 ) {
     let no_attachments = Attachments::default();
-    let view = TrackedResources::new(resources, &no_attachments, config);
+    let of_fleet = cache.fleet_inputs.get(&plan.ir_key).cloned();
+    let own_plan = of_fleet
+        .as_ref()
+        .and_then(|of_fleet| fleet_versions::own_plan(of_fleet, config, plan));
+    let view = TrackedResources::new(of_fleet.as_ref().unwrap_or(resources), &no_attachments, config);
     let mut certificates = cache.certificates.remove(&plan.ir_key).unwrap_or_default();
     view.swap_certificates(&mut certificates);
-    let fleet = fleets::fleet(&view, plan);
+    let fleet = fleets::fleet(&view, own_plan.as_ref().unwrap_or(plan));
     view.swap_certificates(&mut certificates);
     cache
         .certificates
         .insert(Arc::clone(&plan.ir_key), certificates.for_next_translation());
 
     let mut reads = view.into_all_reads();
-    add_plan_reads(plan, &mut reads.lookups);
+    for plan in own_plan.iter().chain([plan]) {
+        add_plan_reads(plan, &mut reads.lookups);
+    }
 
     for gateway in &plan.gateways {
         if Limits::of_gateway(&cache.resources, gateway) != Limits::of_gateway(resources, gateway) {
@@ -425,17 +469,13 @@ fn update_routes(
             None => cache.remove_route(&id, touched),
         }
     }
-    let mut large_policies = LargePolicies::new();
+    let mut large_policies = BTreeMap::new();
     ledger.settle(|id, room| {
-        let view = cache.route_view(resources, config);
-        view.swap_large_policies(&mut large_policies);
-        let Some(Admission { fragment, claim, .. }) = admission::admit(&view, resources, id, room) else {
+        let Some((admission, reads)) = cache.admit_route(resources, config, id, room, &mut large_policies) else {
             return Claim::default();
         };
-        view.swap_large_policies(&mut large_policies);
-        let reads = view.into_all_reads();
-        cache.store_route(id.clone(), fragment, &reads, touched);
-        claim
+        cache.store_route(id.clone(), admission.fragment, &reads, touched);
+        admission.claim
     });
     cache.ledger = ledger;
 }

@@ -180,7 +180,7 @@ fn certificate(key: &ObjectKey, secret: Option<&Arc<Secret>>, config: &Config) -
             ..TlsCertificate::default()
         });
     }
-    certificates::serving(secret, "", None).map_err(|fault| format!("Secret {key}: {}", fault.message))?;
+    certificates::check_for_client(secret).map_err(|fault| format!("Secret {key}: {}", fault.message))?;
     let bytes = |name: &str| secret.value(name).unwrap_or_default().to_vec();
     Ok(TlsCertificate {
         name: key.to_string(),

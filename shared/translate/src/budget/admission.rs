@@ -13,6 +13,7 @@ use crate::budget::stand_in::{self, StandInBudget};
 use crate::decision::{RouteFragment, RouteKind};
 use crate::engine::assembly::RouteId;
 use crate::engine::view::TrackedResources;
+use crate::fleets::fleet::GatewayContext;
 use crate::parent::{Parent, ParentKind};
 use crate::routes::http::request_route;
 use crate::routes::tcp::tcp_route;
@@ -36,12 +37,16 @@ pub(crate) fn age_and_limits(
     let (metadata, parents) = metadata_and_parents(resources, id)?;
     let of_parents = parents
         .iter()
-        .filter_map(|parent| parent_limits(view, parent, &id.key.namespace));
+        .filter_map(|parent| parent_gateway(view, parent, &id.key.namespace))
+        .map(|context| view.limits(&context.gateway));
     let lowest = of_parents.reduce(|limits, other| limits.combine(other, u64::min));
     Some((metadata.creation_timestamp, lowest.unwrap_or_else(|| Limits::of(None))))
 }
 
-fn metadata_and_parents<'r>(resources: &'r Resources, id: &RouteId) -> Option<(&'r ObjectMeta, &'r [ParentReference])> {
+pub(crate) fn metadata_and_parents<'r>(
+    resources: &'r Resources,
+    id: &RouteId,
+) -> Option<(&'r ObjectMeta, &'r [ParentReference])> {
     macro_rules! look_up {
         ($routes:ident) => {{
             let route = resources.$routes().get(&id.key)?;
@@ -57,13 +62,18 @@ fn metadata_and_parents<'r>(resources: &'r Resources, id: &RouteId) -> Option<(&
     }
 }
 
-fn parent_limits(view: &TrackedResources<'_>, reference: &ParentReference, namespace: &str) -> Option<Limits> {
+/// The Gateway of ours that a parentRef in `namespace` names, directly or through a ListenerSet.
+pub(crate) fn parent_gateway<'a>(
+    view: &TrackedResources<'a>,
+    reference: &ParentReference,
+    namespace: &str,
+) -> Option<&'a GatewayContext> {
     let parent = Parent::from_reference(reference, namespace)?;
     let gateway = match parent.kind {
         ParentKind::Gateway => parent.key,
         ParentKind::ListenerSet => view.listener_set(&parent.key)?.gateway()?,
     };
-    Some(view.limits(&view.attachment(&gateway)?.gateway))
+    Some(view.attachment(&gateway)?)
 }
 
 /// Translates a Route whose namespace has this `room` left; `None` if it doesn't exist.

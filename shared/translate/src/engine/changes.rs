@@ -41,6 +41,12 @@ impl Changes {
         changes
     }
 
+    pub(crate) fn extend(&mut self, other: Self) {
+        let Self { lookups, dependencies } = other;
+        self.lookups.extend(lookups);
+        self.dependencies.extend(dependencies);
+    }
+
     /// Records that routes see the Gateway `key` differently, at all of its listeners.
     pub(crate) fn add_gateway(&mut self, key: ObjectKey) {
         self.lookups.insert(LookupKey::new(LookupKind::Attachment, key));

@@ -61,6 +61,18 @@ pub(crate) struct Reads {
     pub(crate) dependencies: Vec<Fingerprint>,
 }
 
+impl Reads {
+    pub(crate) fn extend(&mut self, other: Self) {
+        let Self { lookups, dependencies } = other;
+        self.lookups.extend(lookups);
+        self.lookups.sort_unstable();
+        self.lookups.dedup();
+        self.dependencies.extend(dependencies);
+        self.dependencies.sort_unstable();
+        self.dependencies.dedup();
+    }
+}
+
 /// A read-only view of the inputs that records every look-up.
 #[derive(Debug)]
 pub struct TrackedResources<'a> {

@@ -17,7 +17,7 @@ mod unready;
 
 use std::sync::Arc;
 
-use gateway_api::diagnostic::Diagnostic;
+use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::gateway_api::gateway::listener::Listener;
 use gateway_api::kubernetes::condition::Condition;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
@@ -265,6 +265,7 @@ fn shared_ports<'c>(candidates: &[ListenerCandidate<'c>], ready: &[bool]) -> Sha
         ports.add(PortNeighbour {
             name: candidate.ir_name(),
             parent: candidate.parent,
+            parent_index: candidate.parent_index,
             listener: candidate.listener,
             gateway_index: candidate.gateway_index,
             is_tenant: candidate.parent.kind == ParentKind::ListenerSet && is_in_other_namespace,
@@ -311,6 +312,10 @@ fn candidates<'p>(
         for (index, listener) in parent.listeners.iter().enumerate() {
             let name = &listener.name;
             let mut spec = check(view, input, &parent.name, listener);
+            if let Some(rejection) = &parent.metadata.refused {
+                let fault = ListenerFault::invalid(FieldPath::root(), rejection.message.as_str());
+                spec.faults.push(fault);
+            }
             spec.unknown_field = unknown_fields::fail_closed_cause(input.gateway, parent, index);
             spec.inherited_policies = policies.inherited(name, gateway_policies);
             spec.shapes_clusters = policies.has_cluster_settings_for(name, view.config());

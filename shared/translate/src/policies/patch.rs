@@ -89,6 +89,16 @@ pub(crate) fn of_fleet(view: &TrackedResources<'_>, class: &str, merged: bool, g
                 json_patches,
             });
         }
+        // This is the version that serves in place of a rejected one.
+        if decision.faults.is_empty()
+            && let Some(rejection) = &policy.metadata.refused
+        {
+            let message = format!("{}; the previous patches stay in use", rejection.message);
+            decision.faults.push(Diagnostic {
+                message,
+                ..validation_fault(rejection)
+            });
+        }
         patches.decisions.push(decision);
     }
     patches

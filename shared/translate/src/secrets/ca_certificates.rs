@@ -1,5 +1,6 @@
 //! Resolves `caCertificateRefs` to CA certificates.
 
+use gateway_api::any_object::AnyObject;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::gateway_api::references::ObjectReference;
 use gateway_api::kubernetes::config_map::ConfigMap;
@@ -171,16 +172,36 @@ fn config_map(view: &TrackedResources<'_>, key: &ObjectKey) -> Result<String, Di
             "there is no ConfigMap {key}; create it or correct the reference"
         )));
     };
-    let ConfigMap { metadata, data, .. } = object.as_ref();
-    check_not_rejected("ConfigMap", metadata)?;
-    let mut bundle = KEYS.iter().find_map(|name| data.get(*name));
-    if bundle.is_none() && data.len() == 1 {
-        bundle = data.values().next();
-    }
-    match bundle {
+    check_not_rejected("ConfigMap", &object.metadata)?;
+    match config_map_bundle(object) {
         Some(bundle) => Ok(bundle.clone()),
         None => Err(invalid_ref(format!("ConfigMap {key} has no ca.crt"))),
     }
+}
+
+/// The value under one of [`KEYS`], or else the ConfigMap's only value.
+fn config_map_bundle(config_map: &ConfigMap) -> Option<&String> {
+    let data = &config_map.data;
+    let only_value = if data.len() == 1 { data.values().next() } else { None };
+    KEYS.iter().find_map(|name| data.get(*name)).or(only_value)
+}
+
+/// The value under one of [`KEYS`], or else the Secret's only value.
+fn secret_bundle(secret: &Secret) -> Option<&[u8]> {
+    let preferred = KEYS.iter().find_map(|name| secret.value(name));
+    preferred.or_else(|| only_value(secret))
+}
+
+/// The CA certificates that a reference to `object` finds, if they are valid.
+#[doc(hidden)]
+pub fn ca_bundle(object: &AnyObject) -> Option<String> {
+    let bundle = match object {
+        AnyObject::ConfigMap(config_map) => config_map_bundle(config_map)?.clone(),
+        AnyObject::Secret(secret) => String::from_utf8_lossy(secret_bundle(secret)?).into_owned(),
+        AnyObject::ClusterTrustBundle(bundle) => bundle.spec.trust_bundle.clone(),
+        _ => return None,
+    };
+    check(&bundle).is_ok().then_some(bundle)
 }
 
 fn trust_bundle(view: &TrackedResources<'_>, name: &str) -> Result<String, Diagnostic> {
@@ -203,11 +224,9 @@ fn check_not_rejected(kind: &str, metadata: &ObjectMeta) -> Result<(), Diagnosti
     }
 }
 
-/// The value under one of [`KEYS`], or else the Secret's only value.
 fn bundle_in_secret(key: &ObjectKey, secret: &Secret) -> Result<String, Diagnostic> {
     check_not_rejected("Secret", &secret.metadata)?;
-    let preferred = KEYS.iter().find_map(|name| secret.value(name));
-    match preferred.or_else(|| only_value(secret)) {
+    match secret_bundle(secret) {
         Some(bundle) => Ok(String::from_utf8_lossy(bundle).into_owned()),
         None => Err(invalid_ref(format!("Secret {key} has no ca.crt"))),
     }

@@ -17,7 +17,7 @@ use x509_parser::prelude::FromDer;
 use x509_parser::public_key::PublicKey;
 use x509_parser::x509::SubjectPublicKeyInfo;
 
-use super::{ocsp_response, pem_blocks, private_key};
+use super::{leaf_usage, ocsp_response, pem_blocks, private_key};
 
 /// The key of a Secret with the chain.
 pub(crate) const CERTIFICATE: &str = "tls.crt";
@@ -76,7 +76,7 @@ impl From<String> for CertificateError {
     }
 }
 
-/// Reads the certificate of a Secret, which must be one that Envoy accepts. Without `now`, validity periods aren't
+/// Reads the certificate of a Secret, which must be one that Envoy accepts for a listener. Without `now`, validity periods aren't
 /// checked.
 ///
 /// # Errors
@@ -85,6 +85,24 @@ pub(crate) fn serving(
     secret: &Secret,
     name: &str,
     now: Option<Timestamp>,
+) -> Result<ServingCertificate, CertificateError> {
+    read(secret, name, now, leaf_usage::check_for_listener)
+}
+
+/// Checks that Envoy accepts the certificate of a Secret as its client certificate.
+///
+/// # Errors
+/// Why it doesn't.
+pub(crate) fn check_for_client(secret: &Secret) -> Result<(), CertificateError> {
+    read(secret, "", None, |_, _| Ok(())).map(drop)
+}
+
+/// `check_leaf` gets the leaf, and whether the Secret has an OCSP response.
+fn read(
+    secret: &Secret,
+    name: &str,
+    now: Option<Timestamp>,
+    check_leaf: fn(&X509Certificate<'_>, bool) -> Result<(), String>,
 ) -> Result<ServingCertificate, CertificateError> {
     if let Some(rejection) = &secret.metadata.refused {
         return Err(format!("{CERTIFICATE} was {}", rejection.message).into());
@@ -103,8 +121,12 @@ pub(crate) fn serving(
 
     let key = matching_private_key(secret, &leaf)?;
     check_key(leaf.public_key())?;
+    private_key::check_values(&key).map_err(|fault| format!("{PRIVATE_KEY} {fault}"))?;
 
     let staple = secret.value(OCSP_STAPLE).unwrap_or_default();
+    leaf_usage::check_for_signing(&leaf)
+        .and_then(|()| check_leaf(&leaf, !staple.is_empty()))
+        .map_err(|fault| format!("{CERTIFICATE} {fault}"))?;
     if !staple.is_empty() {
         ocsp_response::check(staple, leaf.raw_serial()).map_err(|fault| format!("{OCSP_STAPLE} {fault}"))?;
     }

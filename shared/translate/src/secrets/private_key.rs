@@ -10,6 +10,7 @@ use ring::rand::SystemRandom;
 use ring::signature::{
     ECDSA_P256_SHA256_FIXED_SIGNING, ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair,
 };
+use x509_parser::num_bigint::BigUint;
 use x509_parser::public_key::PublicKey;
 use x509_parser::x509::SubjectPublicKeyInfo;
 
@@ -27,6 +28,8 @@ const ED25519: &[u8] = &[0x2b, 0x65, 0x70];
 /// The length in bytes of an uncompressed point on P-256 and on P-384, including the prefix byte.
 const P256_POINT: usize = 65;
 const P384_POINT: usize = 97;
+
+const DAMAGED: &str = "is damaged: its private values don't match its public key";
 
 /// The public half of a private key, or the data to derive it from.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,24 +64,90 @@ fn is_key(tag: &str) -> bool {
     matches!(tag, "PRIVATE KEY" | "RSA PRIVATE KEY" | "EC PRIVATE KEY" | REDACTED)
 }
 
+/// The values of a key.
+enum KeyValues<'k> {
+    /// The version, the modulus, both exponents, two primes and three CRT values, without leading zeros.
+    Rsa([&'k [u8]; 9]),
+    Ec {
+        scalar: &'k [u8],
+        point: Option<&'k [u8]>,
+    },
+    Other(PublicHalf),
+}
+
 /// Parses a key.
 ///
 /// # Errors
 /// A message, phrased to follow "tls.key".
 pub(crate) fn parse(block: &Pem) -> Result<PublicHalf, String> {
+    Ok(match values(block)? {
+        KeyValues::Rsa([_, modulus, exponent, ..]) => PublicHalf::Rsa {
+            modulus: modulus.to_vec(),
+            exponent: exponent.to_vec(),
+        },
+        KeyValues::Ec {
+            scalar: _,
+            point: Some(point),
+        } => PublicHalf::Ec(point.to_vec()),
+        KeyValues::Ec { scalar, point: None } => PublicHalf::EcNumber(PrivateBytes::from(scalar)),
+        KeyValues::Other(half) => half,
+    })
+}
+
+fn values(block: &Pem) -> Result<KeyValues<'_>, String> {
     let der = block.contents();
-    let (half, form) = match block.tag() {
+    let (values, form) = match block.tag() {
         "PRIVATE KEY" => (pkcs8(der), "PKCS#8"),
         "RSA PRIVATE KEY" => (pkcs1(der), "PKCS#1"),
         "EC PRIVATE KEY" => (sec1(der), "SEC 1"),
-        REDACTED => (Some(PublicHalf::Redacted(der.to_vec())), ""),
+        REDACTED => (Some(KeyValues::Other(PublicHalf::Redacted(der.to_vec()))), ""),
         other => {
             return Err(format!(
                 "contains {other:?}; a private key in PKCS#8, PKCS#1 or SEC 1 format is required"
             ));
         }
     };
-    half.ok_or_else(|| format!("is labeled as a {form} key but can't be parsed as one"))
+    values.ok_or_else(|| format!("is labeled as a {form} key but can't be parsed as one"))
+}
+
+/// Checks that Envoy supports the values of a key, and that they fit each other. The curve must be a supported one.
+///
+/// # Errors
+/// A message, phrased to follow "tls.key".
+pub(super) fn check_values(block: &Pem) -> Result<(), String> {
+    let fault = match values(block)? {
+        KeyValues::Rsa(numbers) => rsa_fault(numbers.map(BigUint::from_bytes_be)),
+        // `ring` has no P-521, so only Envoy finds the damage in such a key.
+        KeyValues::Ec {
+            scalar,
+            point: Some(point),
+        } if [P256_POINT, P384_POINT].contains(&point.len()) => {
+            (!scalar_yields_point(scalar, point)).then_some(DAMAGED)
+        }
+        KeyValues::Ec { .. } | KeyValues::Other(_) => None,
+    };
+    fault.map_or(Ok(()), |fault| {
+        Err(format!("{fault}; generate a new key, and reissue the certificate"))
+    })
+}
+
+fn rsa_fault(numbers: [BigUint; 9]) -> Option<&'static str> {
+    const MAX_EXPONENT_BITS: u64 = 33;
+    let [version, modulus, public, private, p, q, for_p, for_q, inverse_of_q] = numbers;
+    let one = BigUint::from(1_u8);
+    if version != BigUint::ZERO {
+        return Some("is an RSA key with more than two primes, which Envoy does not support");
+    }
+    if public.bits() > MAX_EXPONENT_BITS {
+        return Some("is an RSA key with a public exponent of more than 33 bits, which Envoy does not support");
+    }
+    let fits_prime = |prime: &BigUint, exponent: &BigUint| {
+        let is_inverse = |exponent: &BigUint| &public * exponent % (prime - &one) == one;
+        *prime > one && is_inverse(&private) && is_inverse(exponent)
+    };
+    let is_consistent =
+        &p * &q == modulus && fits_prime(&p, &for_p) && fits_prime(&q, &for_q) && inverse_of_q * q % p == one;
+    (!is_consistent).then_some(DAMAGED)
 }
 
 /// Whether a key with this public half belongs to a certificate with that public key.
@@ -114,7 +183,7 @@ fn scalar_yields_point(number: &[u8], point: &[u8]) -> bool {
     EcdsaKeyPair::from_private_key_and_public_key(algorithm, &number, point, &SystemRandom::new()).is_ok()
 }
 
-fn pkcs8(der: &[u8]) -> Option<PublicHalf> {
+fn pkcs8(der: &[u8]) -> Option<KeyValues<'_>> {
     let (fields, _) = expect(SEQUENCE, der)?;
     let (_version, fields) = expect(INTEGER, fields)?;
     let (algorithm, fields) = expect(SEQUENCE, fields)?;
@@ -126,48 +195,81 @@ fn pkcs8(der: &[u8]) -> Option<PublicHalf> {
         ED25519 => {
             let (seed, _) = expect(OCTET_STRING, key)?;
             let pair = Ed25519KeyPair::from_seed_unchecked(seed).ok()?;
-            Some(PublicHalf::Ed25519(pair.public_key().as_ref().to_vec()))
+            Some(KeyValues::Other(PublicHalf::Ed25519(
+                pair.public_key().as_ref().to_vec(),
+            )))
         }
         _ => None,
     }
 }
 
-fn pkcs1(der: &[u8]) -> Option<PublicHalf> {
+fn pkcs1(der: &[u8]) -> Option<KeyValues<'_>> {
     let (mut fields, _) = expect(SEQUENCE, der)?;
-    let mut numbers = Vec::new();
-    // Version, modulus, both exponents, two primes, three CRT values.
-    while numbers.len() < 9 {
-        let (number, rest) = expect(INTEGER, fields)?;
-        numbers.push(significant(number));
+    let mut numbers: [&[u8]; 9] = Default::default();
+    for number in &mut numbers {
+        let (content, rest) = expect(INTEGER, fields)?;
+        *number = significant(content);
         fields = rest;
     }
-    match numbers.as_slice() {
-        [_, modulus, exponent, ..] => Some(PublicHalf::Rsa {
-            modulus: modulus.to_vec(),
-            exponent: exponent.to_vec(),
-        }),
-        _ => None,
-    }
+    Some(KeyValues::Rsa(numbers))
 }
 
-fn sec1(der: &[u8]) -> Option<PublicHalf> {
+fn sec1(der: &[u8]) -> Option<KeyValues<'_>> {
     let (fields, _) = expect(SEQUENCE, der)?;
     let (_version, fields) = expect(INTEGER, fields)?;
-    let (secret, mut fields) = expect(OCTET_STRING, fields)?;
+    let (scalar, mut fields) = expect(OCTET_STRING, fields)?;
     while let Some((tag, content, rest)) = value(fields) {
         if tag == EC_PUBLIC_KEY {
             let (bits, _) = expect(BIT_STRING, content)?;
             let (_unused_bits, point) = bits.split_first()?;
-            return Some(PublicHalf::Ec(point.to_vec()));
+            return Some(KeyValues::Ec {
+                scalar,
+                point: Some(point),
+            });
         }
         fields = rest;
     }
-    Some(PublicHalf::EcNumber(PrivateBytes::from(secret)))
+    Some(KeyValues::Ec { scalar, point: None })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn rsa_key_with_any_changed_value_has_a_fault() {
+        let key = [0_u64, 3233, 17, 413, 61, 53, 53, 49, 38];
+        assert_eq!(rsa_fault(key.map(BigUint::from)), None);
+        for index in 0..key.len() {
+            for value in [1, key[index] + 2] {
+                let mut changed = key;
+                changed[index] = value;
+                assert!(rsa_fault(changed.map(BigUint::from)).is_some(), "{changed:?}");
+            }
+        }
+        // It is congruent to 17, so only its size is wrong.
+        let mut large_exponent = key;
+        large_exponent[2] += 780 << 31;
+        assert!(
+            rsa_fault(large_exponent.map(BigUint::from))
+                .unwrap()
+                .contains("33 bits")
+        );
+    }
+
+    #[test]
+    fn ec_key_whose_scalar_does_not_yield_its_point_is_damaged() {
+        let mut der = rcgen::KeyPair::generate().unwrap().serialize_der();
+        assert_eq!(check_values(&Pem::new("PRIVATE KEY", der.clone())), Ok(()));
+        // The scalar ends before the 70 bytes of the point and its headers.
+        let last_of_scalar = der.len() - 71;
+        der[last_of_scalar] ^= 1;
+        assert!(
+            check_values(&Pem::new("PRIVATE KEY", der))
+                .unwrap_err()
+                .contains("is damaged")
+        );
+    }
 
     #[test]
     fn private_key_block_is_found_after_ec_parameters() {

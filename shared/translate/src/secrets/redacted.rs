@@ -104,10 +104,11 @@ fn redacted_value<'s>(secret: &'s Secret, key: &str, placeholders: &mut Placehol
     format!("redacted{secret_hash:016x}{:08}", placeholders.number_for(value)).into_bytes()
 }
 
-/// The public half of `key`, from the certificate in the same Secret; `None` if the key doesn't match it.
+/// The public half of `key`, from the certificate in the same Secret; `None` if the key is damaged or doesn't match it.
 fn public_half(secret: &Secret, key: &Pem) -> Option<Vec<u8>> {
     let chain = pem_blocks::blocks(secret.value(CERTIFICATE)?);
     let (_, leaf) = X509Certificate::from_der(chain.first()?.contents()).ok()?;
+    private_key::check_values(key).ok()?;
     let half = private_key::parse(key).ok()?;
     private_key::belongs_to(&half, leaf.public_key()).then(|| leaf.public_key().raw.to_vec())
 }

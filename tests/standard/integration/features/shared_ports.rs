@@ -6,7 +6,7 @@ use crate::features::offline::plugin_output;
 
 #[test]
 fn status_explain_and_analyze_show_the_warning_condition_of_a_policy() {
-    let manifests = manifests([HTTPS; 2], ("", "path: {}"), "proxyProtocol: {}");
+    let manifests = manifests([HTTPS; 2], ("", "path: {}"), "proxyProtocol: {optional: true}");
     for command in [
         &["status", "-A"][..],
         &["explain", "clienttrafficpolicy/shop", "-n", "shop"],

@@ -11,6 +11,7 @@ use std::sync::LazyLock;
 
 use gateway_api::any_object::AnyObject;
 use gateway_api::config::Config;
+use gateway_api::kubernetes::metadata::AdmissionError;
 use gateway_api::raw_object::{PolicyTarget, TargetKind};
 use gateway_ir::build_report::XdsBuildReport;
 use gateway_pipeline::{self as pipeline, Cache, PipelineOutput};
@@ -28,6 +29,8 @@ struct Change {
     object: u8,
     variant: u8,
     remove: bool,
+    /// The one fleet whose proxies reject it.
+    rejected_by: Option<&'static str>,
 }
 
 /// The delivery state of a translation that no proxy receives.
@@ -37,11 +40,15 @@ static NOTHING_SERVED: XdsBuildReport = XdsBuildReport {
 };
 
 fn change() -> impl Strategy<Value = Change> {
-    (0..OBJECTS, any::<u8>(), prop::bool::weighted(0.25)).prop_map(|(object, variant, remove)| Change {
-        object,
-        variant,
-        remove,
-    })
+    let rejected_by = prop::option::weighted(0.2, prop::sample::select(&["infra/gw1", "infra/gw2"][..]));
+    (0..OBJECTS, any::<u8>(), prop::bool::weighted(0.25), rejected_by).prop_map(
+        |(object, variant, remove, rejected_by)| Change {
+            object,
+            variant,
+            remove,
+            rejected_by,
+        },
+    )
 }
 
 const OBJECTS: u8 = 56;
@@ -445,6 +452,13 @@ fn initial_objects() -> Vec<AnyObject> {
     (0..OBJECTS).map(|number| object(number, 0)).collect()
 }
 
+fn rejection() -> AdmissionError {
+    AdmissionError {
+        path: String::new(),
+        message: "rejected by Envoy: no".to_owned(),
+    }
+}
+
 /// After each change, the result equals one from an empty cache, and every changed status is reported.
 fn check_each_change(changes: &[Change]) -> Result<(), TestCaseError> {
     let config = config();
@@ -455,9 +469,12 @@ fn check_each_change(changes: &[Change]) -> Result<(), TestCaseError> {
     for change in changes {
         let object = object(change.object, change.variant);
         if change.remove {
-            resources.remove(&object)
+            resources.remove(&object);
         } else {
-            resources.insert(object)
+            resources.insert(object.clone());
+            if let Some(ir_key) = change.rejected_by {
+                resources.insert_for_fleet(&ir_key.into(), object.with_rejection(rejection()));
+            }
         }
         let incremental = pipeline::run_for_proxies(&resources, &config, &mut cache);
         prop_assert_eq!(visible(&incremental), visible(&fresh(&resources)));
@@ -548,6 +565,26 @@ proptest! {
                 let first = shared.entry((ir_key, &cluster.name)).or_insert(cluster);
                 prop_assert_eq!(&*first, &cluster);
             }
+        }
+    }
+
+    #[test]
+    fn object_that_one_fleet_rejects_is_closed_there_and_changes_no_other_fleet(
+        variants in prop::collection::vec(prop_oneof![Just(0), any::<u8>()], usize::from(OBJECTS)),
+        number in prop_oneof![3..=10_u8, 24..=31_u8, 37..=55_u8],
+    ) {
+        let rejected = object(number, variants[usize::from(number)]).with_rejection(rejection());
+        let written: Resources = (0..OBJECTS).zip(variants).map(|(number, variant)| object(number, variant)).collect();
+        let mut for_one = written.clone();
+        let mut for_all = written.clone();
+        for_one.insert_for_fleet(&"infra/gw1".into(), rejected.clone());
+        for_all.insert(rejected);
+
+        let written = fresh(&written);
+        let for_all = fresh(&for_all);
+        for (ir_key, snapshot) in &fresh(&for_one).snapshots {
+            let expected = if &**ir_key == "infra/gw1" { &for_all } else { &written };
+            prop_assert!(snapshot.wire.has_versions_of(&expected.snapshots[ir_key].wire), "{}", ir_key);
         }
     }
 

@@ -10,5 +10,6 @@ mod ir_round_trip;
 mod listener_order;
 mod neighbors;
 mod policy_fields;
+mod port_owner;
 mod reference;
 mod xds_incremental;

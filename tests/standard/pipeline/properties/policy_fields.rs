@@ -269,7 +269,7 @@ spec:
 }
 
 /// The leaf fields of `value`, each as a JSON pointer and as a field path.
-fn leaf_fields(value: &Value, pointer: &str, path: &str, found: &mut Vec<(String, String)>) {
+pub(crate) fn leaf_fields(value: &Value, pointer: &str, path: &str, found: &mut Vec<(String, String)>) {
     match value {
         Value::Object(fields) if !fields.is_empty() => {
             for (name, value) in fields {

@@ -46,21 +46,24 @@ impl ConnectionSettings {
 
 /// Translates the settings common to HTTP and TCP listeners.
 pub(super) fn connection_settings(spec: &ClientTrafficPolicySpec, faults: &mut Vec<Diagnostic>) -> ConnectionSettings {
-    let proxy_protocol = match &spec.proxy_protocol {
-        Some(settings) => Some(ProxyProtocolSettings {
-            optional: settings.optional == Some(true),
-        }),
-        None if spec.enable_proxy_protocol == Some(true) => Some(ProxyProtocolSettings::default()),
-        None => None,
-    };
     ConnectionSettings {
         keepalive: spec.tcp_keepalive.as_ref().map(keepalive),
         connection: spec
             .connection
             .as_ref()
             .map(|spec| connection(spec, &mut FaultCollector(faults))),
-        proxy_protocol,
+        proxy_protocol: proxy_protocol(spec),
         timeout: spec.timeout.as_ref().map(timeout),
+    }
+}
+
+pub(super) fn proxy_protocol(spec: &ClientTrafficPolicySpec) -> Option<ProxyProtocolSettings> {
+    match &spec.proxy_protocol {
+        Some(settings) => Some(ProxyProtocolSettings {
+            optional: settings.optional == Some(true),
+        }),
+        None if spec.enable_proxy_protocol == Some(true) => Some(ProxyProtocolSettings::default()),
+        None => None,
     }
 }
 

@@ -9,6 +9,7 @@ mod headers;
 mod http3;
 mod requests;
 mod shared_ports;
+mod socket;
 mod targeted_policy;
 mod tenant;
 mod tls;
@@ -21,8 +22,9 @@ use gateway_api::raw_object::RawKind;
 use rustc_hash::FxHashMap;
 
 pub(crate) use self::shared_ports::{PortNeighbour, SharedPorts};
+use self::socket::{PortOwner, SocketSettings};
 use self::targeted_policy::{OwnerSettings, Placement, TargetedPolicy};
-use super::enforcement::FailClosedCause;
+use super::enforcement::{FailClosedCause, FailClosedScope};
 use crate::engine::view::TrackedResources;
 use crate::listeners::candidate::GatewayInput;
 use crate::listeners::ir_listener::IrListener;
@@ -134,21 +136,39 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
         {
             self.add_before_gateway_policy(section_policy, &mut candidates);
         }
-        let winner = self.first_covering_chain(&candidates, listener, ports)?;
-
-        let owner = if self.policies.get(winner)?.belongs_to_owner(&gateway_namespace) {
-            None
-        } else {
-            Some(self.owner_settings(view, &candidates, &gateway_namespace, ir_listener))
+        let (winner, ignored_protection) = self.first_covering_chain(&candidates, listener, ports, &gateway_namespace);
+        let Some(winner) = winner else {
+            return ignored_protection;
         };
-        let placement = Placement {
+
+        let mut placement = Placement {
             listener: &listener.name,
             udp_listener: ports.udp_beside(listener),
-            owner_listener: ports.owner_beside(listener),
-            owner,
+            port_owner: None,
+            owner: None,
         };
+        let policy = self.policies.get(winner)?;
+        if !policy.belongs_to_owner(&gateway_namespace) {
+            let port_owner = ports.owner_beside(listener, &policy.attached.policy.id.key.namespace);
+            placement.port_owner = port_owner.map(|owner| self.port_owner(owner));
+            placement.owner = Some(self.owner_settings(view, &candidates, &gateway_namespace, ir_listener));
+        }
         let policy = self.policies.get_mut(winner)?;
-        policy.apply_to(view, || conventions().envoy, &placement, ir_listener)
+        let cause = policy.apply_to(view, || conventions().envoy, &placement, ir_listener);
+        cause.or(ignored_protection)
+    }
+
+    /// The listener `owner`, and what its policy sets for the socket.
+    fn port_owner<'n>(&self, owner: &'n PortNeighbour<'_>) -> PortOwner<'n> {
+        let parent = self.parents.get(owner.parent_index);
+        let winner = parent.and_then(|parent| self.by_specificity(parent, &owner.listener.name).first().copied());
+        let policy = winner.and_then(|index| self.policies.get(index));
+        PortOwner {
+            listener: &owner.name,
+            socket: policy
+                .map(|policy| SocketSettings::of(&policy.spec.value))
+                .unwrap_or_default(),
+        }
     }
 
     /// Adds the [`Self::section_policy_of_chain`] to the candidates for a tenant's listener, before the policy on the
@@ -161,18 +181,22 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
     }
 
     /// The first of `candidates` that also covers the other listeners of the filter chain. Each one before it gets a
-    /// fault.
+    /// fault. Also returns why the listener's routes fail closed, if one of those is a tenant's and protects them.
     fn first_covering_chain(
         &mut self,
         candidates: &[usize],
         listener: &Listener,
         ports: &SharedPorts<'_>,
-    ) -> Option<usize> {
+        gateway_namespace: &str,
+    ) -> (Option<usize>, Option<FailClosedCause>) {
+        let mut ignored_protection = None;
         for &index in candidates {
-            let policy = self.policies.get_mut(index)?;
+            let Some(policy) = self.policies.get_mut(index) else {
+                break;
+            };
             let uncovered = policy.uncovered_neighbours(listener, ports);
             if uncovered.is_empty() {
-                return Some(index);
+                return (Some(index), ignored_protection);
             }
 
             let message = format!(
@@ -182,9 +206,14 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
                 listener.name,
                 listener_list(&uncovered)
             );
-            policy.faults.push(Diagnostic::new(FieldPath::root(), INVALID, message));
+            let fault = Diagnostic::new(FieldPath::root(), INVALID, message);
+            if !policy.belongs_to_owner(gateway_namespace) && tenant::protects_plain_http(&policy.spec) {
+                let cause = FailClosedCause::because_of(&policy.attached.policy.id, FailClosedScope::Routes, &fault);
+                ignored_protection.get_or_insert(cause);
+            }
+            policy.faults.push(fault);
         }
-        None
+        (None, ignored_protection)
     }
 
     /// What the Gateway's owner requires of a listener where a tenant's policy wins: the settings of the first of

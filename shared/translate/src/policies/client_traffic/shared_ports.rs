@@ -12,6 +12,8 @@ pub(crate) struct PortNeighbour<'p> {
     pub(crate) name: String,
     /// Its Gateway or ListenerSet.
     pub(crate) parent: &'p Parent,
+    /// The index of that parent in the fleet.
+    pub(crate) parent_index: usize,
     /// Its spec.
     pub(crate) listener: &'p Listener,
     /// The index of its Gateway in the fleet.
@@ -34,6 +36,8 @@ pub(crate) struct SharedPorts<'p> {
     udp: FxHashMap<i32, PortNeighbour<'p>>,
     /// The TCP-based listeners that aren't a tenant's.
     of_owners: FxHashMap<i32, Vec<PortNeighbour<'p>>>,
+    /// The first TCP-based listener of a tenant, which is in the oldest ListenerSet.
+    of_first_tenant: FxHashMap<i32, PortNeighbour<'p>>,
     plain_http: FxHashMap<i32, Vec<PortNeighbour<'p>>>,
     /// The first plain HTTP listener that a Gateway itself defines, also by the index of that Gateway.
     plain_http_of_gateway: FxHashMap<(i32, usize), &'p Listener>,
@@ -48,7 +52,9 @@ impl<'p> SharedPorts<'p> {
             self.udp.entry(port).or_insert(neighbour);
             return;
         }
-        if !neighbour.is_tenant {
+        if neighbour.is_tenant {
+            self.of_first_tenant.entry(port).or_insert_with(|| neighbour.clone());
+        } else {
             self.of_owners.entry(port).or_default().push(neighbour.clone());
         }
         if listener.protocol == ProtocolType::Http {
@@ -65,10 +71,14 @@ impl<'p> SharedPorts<'p> {
         Some(self.udp.get(&listener.port)?.name.as_str())
     }
 
-    /// The IR name of the first other listener on the TCP port of `listener` that isn't a tenant's.
-    pub(super) fn owner_beside(&self, listener: &Listener) -> Option<&str> {
-        let mut of_owners = self.of_owners.get(&listener.port)?.iter();
-        Some(of_owners.find(|neighbour| !neighbour.is(listener))?.name.as_str())
+    /// The listener that owns the TCP port of `listener` against a policy in `namespace`: another one that isn't a tenant's,
+    /// or else that of the oldest ListenerSet, unless the policy is in its namespace.
+    pub(super) fn owner_beside(&self, listener: &Listener, namespace: &str) -> Option<&PortNeighbour<'p>> {
+        if let Some(of_owners) = self.of_owners.get(&listener.port) {
+            return of_owners.iter().find(|neighbour| !neighbour.is(listener));
+        }
+        let first = self.of_first_tenant.get(&listener.port)?;
+        (!first.is(listener) && *first.parent.key.namespace != *namespace).then_some(first)
     }
 
     /// The plain HTTP listeners on `port`. Envoy can't distinguish their clients, so they share a filter chain.

@@ -11,6 +11,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::connection::{self, ConnectionSettings};
 use super::shared_ports::{PortNeighbour, SharedPorts};
+use super::socket::{PortOwner, SocketSettings};
 use super::{default_host, headers, http3, requests, tenant, tls};
 use crate::engine::view::TrackedResources;
 use crate::listeners::ir_listener::IrListener;
@@ -45,8 +46,8 @@ pub(super) struct Placement<'n> {
     pub(super) listener: &'n str,
     /// The IR name of a UDP listener with its port number.
     pub(super) udp_listener: Option<&'n str>,
-    /// The IR name of another listener on its TCP port that isn't a tenant's.
-    pub(super) owner_listener: Option<&'n str>,
+    /// The owner of its TCP port, if the policy is that of another tenant.
+    pub(super) port_owner: Option<PortOwner<'n>>,
     /// What the Gateway's owner requires, if the policy is a tenant's.
     pub(super) owner: Option<OwnerSettings>,
 }
@@ -175,18 +176,51 @@ impl TargetedPolicy<'_, '_> {
         if let Some(config) = tls {
             self.apply_tls(view, placement, config, &mut found);
         }
-        placement.keep_socket_of_owner(&mut connection, &mut found.warnings);
+        let inherited = self.inherited_socket(placement, tls.is_some(), &mut found);
+        if let (Some(inherited), Some(config)) = (&inherited, tls) {
+            config.fingerprints.clone_from(&inherited.fingerprints);
+        }
         if let IrListener::Http(listener) = ir_listener {
             self.apply_http3(placement, &envoy, listener, &mut found);
         }
-        if found.faults.is_empty() {
-            connection.apply_to(ir_listener);
+        if !found.faults.is_empty() {
+            connection = ConnectionSettings::default();
         }
+        if let Some(inherited) = inherited {
+            inherited.replace_in(&mut connection);
+        }
+        connection.apply_to(ir_listener);
 
         let cause = self.fail_closed_cause(&found.faults, placement);
         self.faults.extend(found.faults);
         self.warnings.extend(found.warnings);
         cause
+    }
+
+    /// What the listener sets for its socket without this policy, if another listener owns that socket. Each other value
+    /// of this policy is reported.
+    fn inherited_socket(
+        &self,
+        placement: &Placement<'_>,
+        has_tls: bool,
+        found: &mut Diagnostics,
+    ) -> Option<SocketSettings> {
+        let owner = placement.owner.as_ref()?;
+        let port_owner = placement.port_owner.as_ref()?;
+        let inherited = SocketSettings::of(&owner.spec);
+        let mut own = SocketSettings::of(&self.spec.value);
+        if !has_tls {
+            own.fingerprints.clear();
+        }
+        for ignored in own.ignored_beside(port_owner, &inherited, &self.attached.policy.spec) {
+            let list = if ignored.protects {
+                &mut found.faults
+            } else {
+                &mut found.warnings
+            };
+            list.push(ignored.diagnostic);
+        }
+        Some(inherited)
     }
 
     /// Applies the settings for requests and headers.
@@ -305,19 +339,6 @@ impl TargetedPolicy<'_, '_> {
             decision.overridden = Some(format!("listeners {} have their own policies", overridden.join(", ")));
         }
         decision
-    }
-}
-
-impl Placement<'_> {
-    /// Removes a tenant's connection settings that would also apply to a listener of the owner on the same TCP port.
-    fn keep_socket_of_owner(&self, connection: &mut ConnectionSettings, warnings: &mut Vec<Diagnostic>) {
-        let Some(owner) = &self.owner else { return };
-        let Some(owner_listener) = self.owner_listener else {
-            return;
-        };
-        // The faults of the owner's policy are reported at its own listeners.
-        let owner_connection = connection::connection_settings(&owner.spec, &mut Vec::new());
-        tenant::keep_socket(owner_listener, &owner_connection, connection, warnings);
     }
 }
 

@@ -1,22 +1,23 @@
 //! What a policy on a ListenerSet in another namespace can't take away from the Gateway's owner: client certificate
-//! validation, restrictions of TLS, and the socket of a port that the owner's listeners use. The owner's own policy may
-//! replace the Gateway's validation, with a warning.
+//! validation and restrictions of TLS. The owner's own policy may replace the Gateway's validation, with a warning.
 
 use gateway_api::backend::tls::TlsVersion;
+use gateway_api::client_traffic_policy::ClientTrafficPolicySpec;
 use gateway_api::client_traffic_policy::tls::ClientTlsSettings;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_ir::tls::TlsConfig;
 
-use super::connection::ConnectionSettings;
+use super::connection::proxy_protocol;
+use crate::policies::attachment::spec::ParsedSpec;
 
 /// The reason of a setting that the Gateway's takes precedence over.
-const OVERRIDDEN: &str = "OverriddenByGateway";
+pub(super) const OVERRIDDEN: &str = "OverriddenByGateway";
 
 /// The reason of a setting that takes precedence over the Gateway's.
 const OVERRIDES: &str = "OverridesGateway";
 
 /// The path of a field below `spec`.
-fn path(fields: &str) -> FieldPath {
+pub(super) fn path(fields: &str) -> FieldPath {
     fields
         .rsplit('.')
         .fold(FieldPath::root(), FieldPath::within)
@@ -234,60 +235,20 @@ fn restrict_list(list: &mut Vec<String>, allowed: &[String]) -> bool {
     had_entries
 }
 
-/// Removes the settings from `tenant` that Envoy would also apply to `owner_listener`, which is on the same port.
-/// Values that the Gateway's policy has too, in `owner`, stay.
-pub(super) fn keep_socket(
-    owner_listener: &str,
-    owner: &ConnectionSettings,
-    tenant: &mut ConnectionSettings,
-    warnings: &mut Vec<Diagnostic>,
-) {
-    let mut warn = |field: &str| {
-        let message = format!(
-            "{field} is ignored, because it would also apply to the Gateway's listener {owner_listener} on the same \
-             port; remove it, or move the listener to its own port"
-        );
-        warnings.push(Diagnostic::new(path(field), OVERRIDDEN, message));
-    };
-
-    if clear_if_different(&mut tenant.proxy_protocol, owner.proxy_protocol.as_ref()) {
-        warn("proxyProtocol");
-    }
-    if clear_if_different(&mut tenant.keepalive, owner.keepalive.as_ref()) {
-        warn("tcpKeepalive");
-    }
-
-    if let Some(connection) = &mut tenant.connection {
-        let owner_connection = owner.connection.as_ref();
-        let owner_limit = owner_connection.and_then(|owner| owner.buffer_limit.as_ref());
-        if clear_if_different(&mut connection.buffer_limit, owner_limit) {
-            warn("connection.bufferLimit");
-        }
-
-        // An API server fills in the default, 1.
-        let is_default = connection.max_accept_per_socket_event == Some(1);
-        let owner_max_accept = owner_connection.and_then(|owner| owner.max_accept_per_socket_event.as_ref());
-        if !is_default && clear_if_different(&mut connection.max_accept_per_socket_event, owner_max_accept) {
-            warn("connection.maxAcceptPerSocketEvent");
-        }
-    }
-
-    if let Some(timeout) = &mut tenant.timeout
-        && let Some(tcp) = &mut timeout.tcp
-    {
-        let owner_tcp = owner.timeout.as_ref().and_then(|owner| owner.tcp.as_ref());
-        let owner_timeout = owner_tcp.and_then(|owner| owner.connection_inspection_timeout.as_ref());
-        if clear_if_different(&mut tcp.connection_inspection_timeout, owner_timeout) {
-            warn("timeout.tcp.connectionInspectionTimeout");
-        }
-    }
-}
-
-/// Clears `setting` if it is set to another value than the owner's, and returns whether it did.
-fn clear_if_different<T: PartialEq>(setting: &mut Option<T>, owner: Option<&T>) -> bool {
-    let is_different = setting.is_some() && setting.as_ref() != owner;
-    if is_different {
-        *setting = None;
-    }
-    is_different
+/// Whether the policy `spec` decides which clients and requests a plain HTTP listener trusts, or may have been meant to.
+pub(super) fn protects_plain_http(spec: &ParsedSpec<ClientTrafficPolicySpec>) -> bool {
+    let ParsedSpec { value: spec, faults } = spec;
+    let changes_headers = spec
+        .headers
+        .as_ref()
+        .is_some_and(|headers| headers.early_request_headers.is_some());
+    let limits_connections = spec
+        .connection
+        .as_ref()
+        .is_some_and(|connection| connection.connection_limit.is_some());
+    !faults.is_empty()
+        || changes_headers
+        || limits_connections
+        || spec.client_ip_detection.is_some()
+        || proxy_protocol(spec).is_some_and(|settings| !settings.optional)
 }
