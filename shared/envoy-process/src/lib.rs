@@ -3,5 +3,6 @@
 
 pub mod exit;
 pub mod nack;
+pub mod nack_fields;
 pub mod responses;
 pub mod stats;

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::facts::ExplainContext;
 use crate::facts::provenance::GeneratedResources;
 
-/// How many of an object's Envoy listeners identify a cause. Each ListenerSet of a fleet has all of them.
+/// How many of an object's Envoy listeners identify a cause. A Gateway has all of its fleet.
 const MAX_LISTENERS_IN_CAUSE: usize = 64;
 
 /// The identity of a cause. It doesn't depend on counts, addresses or wording.

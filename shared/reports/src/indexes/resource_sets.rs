@@ -1,5 +1,5 @@
 //! The Envoy resources that decide the last three layers of an object. Many objects have the same ones, such as all
-//! ListenerSets of a fleet. They get one set, which keeps what the layers find out about it.
+//! policies on a port. They get one set, which keeps what the layers find out about it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
@@ -12,8 +12,9 @@ use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{RawKind, RawObject};
 use gateway_evidence::live::MaybeKnown;
+use gateway_translate::decision::{ParentDecision, ParentOutcome};
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
-use gateway_translate::parent::Parent;
+use gateway_translate::parent::{Parent, ParentKind};
 use gateway_translate::status::places::PolicyAncestors;
 use gateway_translate::status::policies::deciding_fleets;
 use gateway_xds::table::{ResourceType, XdsResources};
@@ -21,7 +22,7 @@ use gateway_xds::{EMPTY_CLUSTER, LOG_CLUSTER, rate_limit_service};
 
 use super::memo::Memo;
 use crate::facts::ExplainContext;
-use crate::facts::provenance::{GeneratedResources, Provenance, configures_global_rate_limit, with_any_hash};
+use crate::facts::provenance::{self, GeneratedResources, Provenance, configures_global_rate_limit, with_any_hash};
 
 /// Resources of one fleet.
 pub(crate) struct ResourceSet {
@@ -79,6 +80,51 @@ pub(crate) fn of_fleets(context: &ExplainContext<'_>, fleets: &[Arc<str>]) -> Re
     sets
 }
 
+/// The resources of `parent`, which is `gateway` or one of its ListenerSets. The only Gateway of a fleet has all of them.
+/// Any other parent has the Envoy listeners on its ports, and the resources of its own Routes.
+pub(crate) fn of_parent(context: &ExplainContext<'_>, gateway: &GatewayContext, parent: &Parent) -> ResourceSets {
+    let ir_key = &gateway.ir_key;
+    let fleet = context.outcome.translation.fleets.get(ir_key);
+    let is_merged = fleet.is_some_and(|fleet| fleet.gateways.len() > 1);
+    let listeners = match parent.kind {
+        ParentKind::Gateway if !is_merged => return of_fleets(context, &[Arc::clone(ir_key)]),
+        ParentKind::Gateway => &gateway.listeners,
+        ParentKind::ListenerSet => context.listeners_of(gateway, parent),
+    };
+
+    let by_parent = context.memo.once(|| resources_by_parent(context));
+    let mut generated = by_parent.get(parent).cloned().unwrap_or_default();
+    for listener in listeners.iter().filter(|listener| listener.ready) {
+        for on_port in of_listener(context, gateway, listener).values() {
+            generated.listeners.extend(on_port.listeners.iter().cloned());
+        }
+    }
+    drop_clusters_unknown_to_foreign_proxies(context, ir_key, &mut generated);
+    own(Provenance::from([(Arc::clone(ir_key), generated)]))
+}
+
+/// The resources of the Routes of each parent. A Gateway also has those of its ListenerSets.
+fn resources_by_parent(context: &ExplainContext<'_>) -> BTreeMap<Parent, GeneratedResources> {
+    let mut decisions: BTreeMap<Parent, Vec<&ParentDecision>> = BTreeMap::new();
+    for route in context.outcome.translation.routes.values() {
+        for decision in &route.parents {
+            if let ParentOutcome::Ours { parent, gateway, .. } = &decision.outcome {
+                for owner in BTreeSet::from([parent.clone(), Parent::gateway(gateway.clone())]) {
+                    decisions.entry(owner).or_default().push(decision);
+                }
+            }
+        }
+    }
+    let mut by_parent = BTreeMap::new();
+    for (parent, decisions) in decisions {
+        // A parent is in one fleet.
+        if let Some((_, generated)) = provenance::of_route(context, &decisions).pop_first() {
+            by_parent.insert(parent, generated);
+        }
+    }
+    by_parent
+}
+
 fn whole_snapshot(context: &ExplainContext<'_>, ir_key: &str) -> GeneratedResources {
     let mut generated = listeners_and_routes(context, ir_key);
     if let Ok(table) = context.table(ir_key) {
@@ -90,8 +136,16 @@ fn whole_snapshot(context: &ExplainContext<'_>, ir_key: &str) -> GeneratedResour
     generated.clusters.remove(LOG_CLUSTER);
     // The rate limit service's cluster is checked separately.
     generated.counted = generated.clusters.remove(rate_limit_service::CLUSTER);
+    drop_clusters_unknown_to_foreign_proxies(context, ir_key, &mut generated);
+    generated
+}
 
-    // Another controller has other clusters of its own. Those of Routes are judged with their Routes.
+/// Another controller has other clusters of its own. Those of Routes are judged with their Routes.
+fn drop_clusters_unknown_to_foreign_proxies(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    generated: &mut GeneratedResources,
+) {
     if context.cluster_read().is_some() {
         for proxy in context.known_proxies(ir_key).unwrap_or_default() {
             if let Some(MaybeKnown::Is(admin)) = &proxy.admin {
@@ -99,7 +153,6 @@ fn whole_snapshot(context: &ExplainContext<'_>, ir_key: &str) -> GeneratedResour
             }
         }
     }
-    generated
 }
 
 /// The listeners and route configurations in the snapshots of `fleets`, without clusters.

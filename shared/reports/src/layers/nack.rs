@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_envoy_process::nack::mentions_name;
 pub use gateway_envoy_process::nack::taken_address;
+use gateway_envoy_process::nack_fields::{self, looks_user_defined};
 use gateway_evidence::live::KindAndKey;
 use gateway_findings::report::ReportedObject;
 use gateway_translate::decision::{ParentOutcome, RouteFragment};
@@ -26,9 +26,6 @@ pub struct Culprit {
     /// has.
     pub proven: bool,
 }
-
-/// Shorter values match too many messages to prove anything.
-const MIN_EVIDENCE_LENGTH: usize = 2;
 
 /// The object in the fleet that caused Envoy's `error`.
 pub fn culprit(context: &ExplainContext<'_>, ir_key: &str, error: &str) -> Option<Culprit> {
@@ -65,10 +62,11 @@ fn quoted_fields<'a>(
 ) -> Vec<QuotedField<'a>> {
     let mut quotes = Vec::new();
     for object in candidates {
-        let longest = settings(context, object)
-            .into_iter()
-            .filter_map(|(path, value)| longest_quoted(&value, path, error))
-            .max_by_key(|(length, _)| *length);
+        let longest = spec_of(context, object).and_then(|spec| {
+            nack_fields::quoted(&spec, error)
+                .into_iter()
+                .max_by_key(|(length, _)| *length)
+        });
         if let Some((length, path)) = longest {
             quotes.push(QuotedField { object, path, length });
         }
@@ -139,24 +137,6 @@ pub fn objects_in_fleet(context: &ExplainContext<'_>, ir_key: &str) -> BTreeSet<
     objects
 }
 
-/// An object's values with their paths: its whole `spec`, or the values that its JSON patches insert.
-fn settings(context: &ExplainContext<'_>, object: &KindAndKey) -> Vec<(String, Value)> {
-    let Some(spec) = spec_of(context, object) else {
-        return Vec::new();
-    };
-    let Some(patches) = spec.get("jsonPatches").and_then(Value::as_array) else {
-        return vec![("spec".to_owned(), spec)];
-    };
-
-    let mut values = Vec::new();
-    for (index, patch) in patches.iter().enumerate() {
-        if let Some(value) = patch.pointer("/operation/value") {
-            values.push((format!("spec.jsonPatches[{index}].operation.value"), value.clone()));
-        }
-    }
-    values
-}
-
 fn spec_of(context: &ExplainContext<'_>, (kind, key): &KindAndKey) -> Option<Value> {
     let mut manifest = context.outcome.resources.get(kind, key)?.manifest().ok()?;
     manifest.get_mut("spec").map(Value::take)
@@ -166,12 +146,11 @@ fn spec_of(context: &ExplainContext<'_>, (kind, key): &KindAndKey) -> Option<Val
 fn culprit_patch(context: &ExplainContext<'_>, candidates: &BTreeSet<KindAndKey>, error: &str) -> Option<Culprit> {
     for (kind, key) in candidates {
         if let Some(policy) = context.outcome.resources.raw_objects().get(kind, key)
-            && let Some(patches) = policy.spec.get("jsonPatches").and_then(Value::as_array)
-            && let Some(index) = patches.iter().position(|patch| is_target_in_error(patch, error))
+            && let Some(path) = nack_fields::named_patch(&policy.spec, error)
         {
             return Some(Culprit {
                 object: context.subject(kind, key),
-                path: Some(format!("spec.jsonPatches[{index}]")),
+                path: Some(path),
                 proven: false,
             });
         }
@@ -179,27 +158,17 @@ fn culprit_patch(context: &ExplainContext<'_>, candidates: &BTreeSet<KindAndKey>
     None
 }
 
-/// Whether `error` names the resource that a JSON patch changes.
-fn is_target_in_error(patch: &Value, error: &str) -> bool {
-    let target = patch.get("name").and_then(Value::as_str);
-    target.is_some_and(|name| mentions_name(error, name))
-}
-
 /// Finds the culprit by a word that it shares with Envoy's `error`, using the word that the fewest of the fleet's
 /// objects contain.
 fn culprit_by_word(context: &ExplainContext<'_>, candidates: &BTreeSet<KindAndKey>, error: &str) -> Option<Culprit> {
-    let error_words: BTreeSet<&str> = words(error).collect();
     let mut objects = candidates.clone();
     objects.extend(dependencies(context, candidates.iter().cloned().collect()));
 
     // For each word of the error: the objects that contain it, each with the first such field.
     let mut holders_by_word: BTreeMap<String, Vec<(&KindAndKey, String)>> = BTreeMap::new();
     for object in &objects {
-        let mut paths_by_word = BTreeMap::new();
-        for (path, value) in settings(context, object) {
-            words_in(&value, path, &error_words, &mut paths_by_word);
-        }
-        for (word, path) in paths_by_word {
+        let spec = spec_of(context, object).unwrap_or_default();
+        for (word, path) in nack_fields::by_word(&spec, error) {
             holders_by_word.entry(word).or_default().push((object, path));
         }
     }
@@ -214,42 +183,6 @@ fn culprit_by_word(context: &ExplainContext<'_>, candidates: &BTreeSet<KindAndKe
         path: Some(path.clone()),
         proven: holders.len() == 1 && looks_user_defined(word),
     })
-}
-
-/// The words of a text that are long enough to be significant.
-fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| !c.is_alphanumeric() && c != '_' && c != '-')
-        .filter(|word| word.len() > MIN_EVIDENCE_LENGTH)
-}
-
-/// Whether a word looks user-defined rather than like Envoy's own wording: it has a digit, underscore or capital after
-/// its first character.
-fn looks_user_defined(word: &str) -> bool {
-    word.chars()
-        .skip(1)
-        .any(|c| c.is_uppercase() || c.is_ascii_digit() || c == '_')
-}
-
-/// Collects the words of `error_words` that occur in `value`, each with the first field that contains it.
-fn words_in(value: &Value, path: String, error_words: &BTreeSet<&str>, found: &mut BTreeMap<String, String>) {
-    match value {
-        Value::String(text) => {
-            for word in words(text).filter(|word| error_words.contains(word)) {
-                found.entry(word.to_owned()).or_insert_with(|| path.clone());
-            }
-        }
-        Value::Array(items) => {
-            for (index, item) in items.iter().enumerate() {
-                words_in(item, format!("{path}[{index}]"), error_words, found);
-            }
-        }
-        Value::Object(fields) => {
-            for (name, item) in fields.iter().filter(|(name, _)| holds_user_text(name)) {
-                words_in(item, format!("{path}.{name}"), error_words, found);
-            }
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) => {}
-    }
 }
 
 /// Whether a Route has routes in the fleet.
@@ -270,58 +203,6 @@ fn rule_in(error: &str, name_prefix: &str) -> Option<usize> {
         .take_while(char::is_ascii_digit)
         .collect();
     digits.parse().ok()
-}
-
-/// The length and path of the longest string in `value` that occurs in `error`.
-fn longest_quoted(value: &Value, path: String, error: &str) -> Option<(usize, String)> {
-    match value {
-        Value::String(text) => {
-            (text.len() >= MIN_EVIDENCE_LENGTH && contains_word(error, text)).then_some((text.len(), path))
-        }
-        Value::Array(items) => items
-            .iter()
-            .enumerate()
-            .filter_map(|(index, item)| longest_quoted(item, format!("{path}[{index}]"), error))
-            .max_by_key(|(length, _)| *length),
-        Value::Object(fields) => fields
-            .iter()
-            .filter(|(name, _)| holds_user_text(name))
-            .filter_map(|(name, item)| longest_quoted(item, format!("{path}.{name}"), error))
-            .max_by_key(|(length, _)| *length),
-        Value::Null | Value::Bool(_) | Value::Number(_) => None,
-    }
-}
-
-/// Whether a field holds user-defined text that can appear in Envoy's errors.
-fn holds_user_text(field: &str) -> bool {
-    const OTHERS: [&str; 10] = [
-        "parentRefs",
-        "targetRef",
-        "targetRefs",
-        "targetSelectors",
-        "kind",
-        "group",
-        "type",
-        "method",
-        "sectionName",
-        "namespace",
-    ];
-    !OTHERS.contains(&field)
-}
-
-/// Whether `text` occurs in `error` on word boundaries.
-fn contains_word(error: &str, text: &str) -> bool {
-    let is_word_character = |character: char| character.is_alphanumeric() || character == '-' || character == '_';
-    for (start, _) in error.match_indices(text) {
-        let before = error.get(..start).unwrap_or_default();
-        let after = error.get(start + text.len()..).unwrap_or_default();
-        let continues_a_word = text.starts_with(char::is_alphanumeric) && before.ends_with(is_word_character);
-        let is_continued = text.ends_with(char::is_alphanumeric) && after.starts_with(is_word_character);
-        if !continues_a_word && !is_continued {
-            return true;
-        }
-    }
-    false
 }
 
 #[cfg(test)]
@@ -383,50 +264,6 @@ spec:
             Some(patch)
         );
         assert_eq!(blamed("something else"), None);
-    }
-
-    #[test]
-    fn field_with_the_longest_value_in_the_nack_is_blamed() {
-        let spec = serde_json::json!({
-            "parentRefs": [{"name": "a("}],
-            "rules": [
-                {"matches": [{"path": {"type": "PathPrefix", "value": "/"}}]},
-                {"matches": [{"path": {"type": "RegularExpression", "value": "a("}}]},
-            ],
-        });
-        let found = longest_quoted(&spec, "spec".to_owned(), "missing closing ): a(");
-        assert_eq!(found, Some((2, "spec.rules[1].matches[0].path.value".to_owned())));
-        assert_eq!(
-            longest_quoted(&spec, "spec".to_owned(), "Only unique names are supported"),
-            None
-        );
-    }
-
-    #[test]
-    fn words_of_a_nack_are_located_in_the_spec_and_user_defined_ones_marked() {
-        let error = "Not supported field in StreamInfo: NOSUCH";
-        let spec =
-            serde_json::json!({"type": "NOSUCH", "accessLog": [{"format": "a field"}, {"format": "%NOSUCH(x)%"}]});
-        let mut found = BTreeMap::new();
-        words_in(&spec, "spec".to_owned(), &words(error).collect(), &mut found);
-        let found: Vec<_> = found
-            .iter()
-            .map(|(word, path)| (word.as_str(), path.as_str(), looks_user_defined(word)))
-            .collect();
-        assert_eq!(
-            found,
-            [
-                ("NOSUCH", "spec.accessLog[1].format", true),
-                ("field", "spec.accessLog[0].format", false)
-            ]
-        );
-    }
-
-    #[test]
-    fn value_matches_a_nack_only_on_word_boundaries() {
-        assert!(contains_word("invalid domain shop.example.com", "shop.example.com"));
-        assert!(!contains_word("invalid domain workshop", "shop"));
-        assert!(!contains_word("cluster cart-v2 is unknown", "cart"));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! A Gateway, layer by layer: its class and listeners, then all resources served to its fleet.
+//! A Gateway, layer by layer: its class and listeners, then the resources that are served for it.
 
 use std::sync::Arc;
 
@@ -40,7 +40,8 @@ pub(crate) fn layers(context: &ExplainContext<'_>, gateway: &Gateway) -> Vec<Lay
         None => LayerResult::unknown(LayerName::Ir, "this controller doesn't manage it"),
     };
 
-    let provenance = resource_sets::of_fleets(context, &ir_keys);
+    let of_gateway = |gateway: &GatewayContext| resource_sets::of_parent(context, gateway, &gateway.parent());
+    let provenance = gateway_context.map(of_gateway).unwrap_or_default();
     let mut snapshot = snapshot::layer(context, &subject, &provenance);
     for ir_key in &ir_keys {
         patches::add_for_gateway(context, ir_key, &key, &mut snapshot);

@@ -1,5 +1,5 @@
-//! A ListenerSet, layer by layer: does its Gateway accept it, are its listeners valid, and what is served to their
-//! fleet?
+//! A ListenerSet, layer by layer: does its Gateway accept it, are its listeners valid, and what is served for them
+//! and their Routes?
 
 use std::sync::Arc;
 
@@ -37,7 +37,7 @@ pub(crate) fn layers(context: &ExplainContext<'_>, set: &ListenerSet) -> Vec<Lay
     });
 
     let ir_keys = [Arc::clone(&gateway_context.ir_key)];
-    let provenance = resource_sets::of_fleets(context, &ir_keys);
+    let provenance = resource_sets::of_parent(context, gateway_context, &parent);
     let mut snapshot = snapshot::layer(context, &subject, &provenance);
     patches::add_for_listeners(context, &gateway_context.ir_key, listeners, &mut snapshot);
     vec![

@@ -4,12 +4,13 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue::ROUTES_FAIL;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::{count, list};
+use gateway_translate::decision::ParentOutcome;
 use gateway_translate::engine::assembly::RouteId;
+use gateway_translate::parent::{Parent, ParentKind};
 
 use super::route_failures::RouteFailures;
 use crate::facts::ExplainContext;
@@ -89,19 +90,6 @@ pub(super) fn problem(
     parent: &ReportedObject,
     provenance: &ResourceSets,
 ) -> Option<Problem> {
-    if parent.kind != "ListenerSet" {
-        return summarize(context, parent, provenance);
-    }
-    // All ListenerSets of a fleet get the same words.
-    let fleets: Vec<Arc<str>> = provenance.keys().cloned().collect();
-    let of_fleets = context.memo.get(&fleets, || summarize(context, parent, provenance));
-    Some(Problem {
-        object: parent.clone(),
-        ..Option::clone(&of_fleets)?
-    })
-}
-
-fn summarize(context: &ExplainContext<'_>, parent: &ReportedObject, provenance: &ResourceSets) -> Option<Problem> {
     let failing = failing_routes(context, parent, provenance);
     let total = failing.len();
     if total == 0 {
@@ -172,25 +160,31 @@ fn failing_routes<'p>(
     failing
 }
 
-/// The Routes whose traffic has a problem, and concerns `parent`. Merged Gateways share their proxies, so a Gateway
-/// gets only the Routes that name it or one of its ListenerSets.
+/// The Routes whose traffic has a problem, and concerns `parent`. Merged Gateways and ListenerSets share their proxies, so
+/// each gets only the Routes that name it. A Gateway also gets those of its ListenerSets.
 fn routes_with_problems(
     context: &ExplainContext<'_>,
     parent: &ReportedObject,
     provenance: &ResourceSets,
 ) -> BTreeSet<RouteId> {
-    if parent.kind == "Gateway" {
-        let by_gateway = context.memo.once(|| {
-            let mut by_gateway: BTreeMap<ObjectKey, BTreeSet<RouteId>> = BTreeMap::new();
+    let kinds = [ParentKind::Gateway, ParentKind::ListenerSet];
+    if let Some(kind) = kinds.into_iter().find(|kind| kind.kind() == parent.kind) {
+        let by_parent = context.memo.once(|| {
+            let mut by_parent: BTreeMap<Parent, BTreeSet<RouteId>> = BTreeMap::new();
             for id in rule_problems(context).keys() {
                 let route = context.outcome.translation.routes.get(id);
-                for gateway in route.into_iter().flat_map(|route| route.gateways()) {
-                    by_gateway.entry(gateway.clone()).or_default().insert(id.clone());
+                for decision in route.into_iter().flat_map(|route| &route.parents) {
+                    if let ParentOutcome::Ours { parent, gateway, .. } = &decision.outcome {
+                        for parent in [parent.clone(), Parent::gateway(gateway.clone())] {
+                            by_parent.entry(parent).or_default().insert(id.clone());
+                        }
+                    }
                 }
             }
-            by_gateway
+            by_parent
         });
-        return by_gateway.get(&parent.object_key()).cloned().unwrap_or_default();
+        let key = parent.object_key();
+        return by_parent.get(&Parent { kind, key }).cloned().unwrap_or_default();
     }
 
     let by_fleet = context.memo.once(|| {

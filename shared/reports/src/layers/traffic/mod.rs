@@ -427,14 +427,9 @@ impl<'a> FleetResources<'a> {
         }
     }
 
-    /// Whether any number of other objects can have the same resources, as the ListenerSets of a Gateway do.
+    /// Whether any number of other objects can have the same resources, as the policies on a port do.
     fn is_shared_with_others(&self) -> bool {
-        let fleet = self.context.outcome.translation.fleets.get(self.ir_key);
-        match self.subject.kind.as_str() {
-            "GatewayClass" => false,
-            "Gateway" => fleet.is_some_and(|fleet| fleet.gateways.len() > 1),
-            _ => self.generated.is_common,
-        }
+        self.generated.is_common && is_of_one_route(self.subject)
     }
 
     /// The problems on the way from the Service of the proxies to the listeners.
@@ -742,12 +737,13 @@ mod tests {
     use gateway_fixtures::{checkout_route as subject, fleet_that_serves, translate, with_class};
     use gateway_pipeline::PipelineOutput;
     use gateway_resources::decode;
+    use gateway_translate::parent::Parent;
     use gateway_xds::table::ResourceType;
 
     use super::*;
     use crate::facts::provenance::GeneratedResources;
     use crate::facts::sources::Sources;
-    use crate::indexes::resource_sets::{of_fleets, own};
+    use crate::indexes::resource_sets::{of_fleets, of_parent, own};
 
     fn pieces() -> GeneratedResources {
         let names = |name: &str| [name.to_owned()].into_iter().collect();
@@ -873,7 +869,7 @@ mod tests {
     }
 
     #[test]
-    fn listener_sets_each_get_the_first_problems_of_their_fleet_and_the_class_gets_all() {
+    fn listener_set_gets_no_problem_of_another_and_a_policy_gets_the_first_and_the_class_all() {
         let outcome = with_listener_sets(MAX_COMMON_PROBLEMS + 5);
         let table = &outcome.snapshots["infra/edge"].table;
         let mut fleet = fleet_that_serves(table);
@@ -890,14 +886,23 @@ mod tests {
         let context = ExplainContext::new(&outcome, &sources, Some(&live));
         let resources = of_fleets(&context, &["infra/edge".into()]);
 
-        for name in ["set-0", "set-1"] {
-            let set = context.subject("ListenerSet", &ObjectKey::new("infra", name));
-            let found = layer(&context, &set, &resources);
+        let key = ObjectKey::new("infra", "set-0");
+        let gateway = context.gateway(&ObjectKey::new("infra", "edge")).unwrap();
+        let of_set = of_parent(&context, gateway, &Parent::listener_set(key.clone()));
+        assert_eq!(of_set["infra/edge"].listeners.len(), 1);
+        assert_eq!(
+            layer(&context, &context.subject("ListenerSet", &key), &of_set).problems,
+            []
+        );
+
+        for name in ["first", "second"] {
+            let policy = context.subject("ClientTrafficPolicy", &ObjectKey::new("infra", name));
+            let found = layer(&context, &policy, &resources);
             assert_eq!(
                 (found.verdict, found.problems.len()),
                 (Verdict::No, MAX_COMMON_PROBLEMS)
             );
-            assert!(found.problems.iter().all(|problem| problem.object == set));
+            assert!(found.problems.iter().all(|problem| problem.object == policy));
             let last = found.problems.last().unwrap();
             assert!(
                 last.evidence.iter().any(|fact| fact.text.contains("lists all 26")),
