@@ -1,6 +1,7 @@
 //! An archive of a control plane's objects and the agent's responses, which can be queried without a cluster.
 
 pub mod archive;
+mod configuration;
 pub(crate) mod contents;
 mod rejections;
 pub mod support_bundle;

@@ -1,10 +1,12 @@
 //! What Envoy or the agent had rejected when a bundle was made. Only the recorded reports show it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::{AdmissionError, ObjectKey};
 use gateway_findings::columns::{FindingTraits, RequestEffect};
 use gateway_findings::report::{LayerName, Report};
+use gateway_reports::quarantine::QUARANTINED_FOR;
 use gateway_resources::Resources;
 use gateway_trace::report::Trace;
 
@@ -14,9 +16,15 @@ const QUARANTINE_MESSAGE: &str = "rejected by Envoy: ";
 /// The rejections in a bundle, by the kind and key of their objects.
 #[derive(Default)]
 pub(super) struct RecordedRejections {
-    quarantined: BTreeMap<(String, ObjectKey), AdmissionError>,
+    quarantined: BTreeMap<(String, ObjectKey), RecordedQuarantine>,
     /// The objects that were served with an earlier configuration, each with the cause and its code.
     outdated: BTreeMap<(String, ObjectKey), String>,
+}
+
+struct RecordedQuarantine {
+    error: AdmissionError,
+    /// The fleets for which it holds. Agents that name none quarantine an object for all fleets.
+    ir_keys: Vec<Arc<str>>,
 }
 
 impl RecordedRejections {
@@ -33,7 +41,10 @@ impl RecordedRejections {
                     .insert(id.clone(), format!("{} ({})", finding.cause, finding.code));
             }
             if let Some(error) = quarantine_error(report) {
-                rejections.quarantined.insert(id, error);
+                let facts = report.layers.iter().flat_map(|layer| &layer.evidence);
+                let fleets = facts.filter(|fact| fact.label == QUARANTINED_FOR);
+                let ir_keys = fleets.map(|fact| fact.text.as_str().into()).collect();
+                rejections.quarantined.insert(id, RecordedQuarantine { error, ir_keys });
             }
         }
         rejections
@@ -41,9 +52,16 @@ impl RecordedRejections {
 
     /// Marks the quarantined Routes and policies, as the agent does before it translates them.
     pub(super) fn mark(&self, resources: &mut Resources) {
-        for ((kind, key), error) in &self.quarantined {
-            if let Some(object) = resources.get(kind, key) {
-                resources.insert(object.with_rejection(error.clone()));
+        for ((kind, key), RecordedQuarantine { error, ir_keys }) in &self.quarantined {
+            let Some(object) = resources.get(kind, key) else {
+                continue;
+            };
+            let marked = object.with_rejection(error.clone());
+            for ir_key in ir_keys {
+                resources.insert_for_fleet(ir_key, marked.clone());
+            }
+            if ir_keys.is_empty() {
+                resources.insert(marked);
             }
         }
     }

@@ -44,6 +44,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::archive::{self, BundleFiles};
+use super::configuration;
 use super::contents::as_redacted;
 use super::rejections::RecordedRejections;
 use super::{
@@ -52,7 +53,6 @@ use super::{
 };
 use crate::client::local;
 use crate::client::queries::{Queries, needs_agent};
-use crate::offline;
 
 const WITH_PROXIES: &str = "to include them, create the bundle with `bundle --with-proxies`";
 
@@ -70,6 +70,8 @@ pub struct SupportBundle {
     texts: BundleFiles,
     /// The configuration used to translate its objects.
     configuration: Configuration,
+    /// The settings that redaction has made invalid. `configuration` has their defaults.
+    assumed_settings: Vec<String>,
     /// Its objects.
     resources: Resources,
     /// The result of translating them, computed on first use.
@@ -101,9 +103,9 @@ impl SupportBundle {
             return Err(Failure::new(Exit::BadInput, message));
         };
 
-        let mut configuration = match texts.get(CONFIGURATION) {
-            Some(text) => offline::configuration_in(&format!("{name}: {CONFIGURATION}"), text)?,
-            None => Configuration::default(),
+        let (mut configuration, assumed_settings) = match texts.get(CONFIGURATION) {
+            Some(text) => configuration::read(&format!("{name}: {CONFIGURATION}"), text)?,
+            None => Default::default(),
         };
         configuration.settings.input_lacks_control_plane = true;
         configuration
@@ -116,6 +118,7 @@ impl SupportBundle {
             name,
             texts,
             configuration,
+            assumed_settings,
             resources: Resources::default(),
             outcome: OnceCell::new(),
             rejections: OnceCell::new(),
@@ -123,6 +126,16 @@ impl SupportBundle {
         };
         bundle.resources = bundle.read_objects()?;
         Ok(bundle)
+    }
+
+    /// One warning for each setting whose value is unknown.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.assumed_settings.iter().map(|setting| {
+            format!(
+                "the setting {setting} is redacted in {}; answers that it didn't record assume the default",
+                self.name
+            )
+        })
     }
 
     /// Parses one of the archive's JSON files.

@@ -128,6 +128,9 @@ impl<'a> QueryClient<'a> {
         namespace: Option<&str>,
         printer: &mut Printer<'_>,
     ) -> Result<Self, Failure> {
+        for warning in self.bundle().into_iter().flat_map(SupportBundle::warnings) {
+            printer.warning(&warning);
+        }
         Ok(match self.agent_absence()? {
             Some(absence) => self.reading_cluster(absence, flags, namespace, printer),
             None => self,

@@ -13,7 +13,7 @@ const KEPT_FIELD_SUFFIXES: &str = "action address addresses cidrs class family h
                        version";
 
 /// Other fields that are kept.
-const KEPT_FIELDS: &str = "@type add after apigroup audiences authority averagevalue before body certdetailstoadd ciphers \
+const KEPT_FIELDS: &str = "@type add after apigroup audiences authority averagevalue before behavior body certdetailstoadd ciphers \
                       city claim cluster container cookiedomain cookies country disabled divisor domains drop \
                       ecdhcurves effect enabled encoder fieldpath filter fingerprints from group headerstobackend \
                       headerstoextauth host hostkeys id image imagerepository isp jsonpath loadbalancersourceranges \

@@ -62,6 +62,9 @@ pub fn run(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
 /// Translates the objects in the support bundle `path`.
 fn translate_bundle(path: &Path, printer: &mut Printer<'_>) -> Result<OfflineTranslation, Failure> {
     let bundle = SupportBundle::open(path)?;
+    for warning in bundle.warnings() {
+        printer.warning(&warning);
+    }
     for object in &bundle.metadata.altered {
         printer.warning(&format!(
             "redaction changes the status of {object}; `explain` has the recorded one"

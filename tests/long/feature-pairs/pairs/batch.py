@@ -18,6 +18,7 @@ from gateway_testing.machine import MOCK_PORTS, free_ports
 from gateway_testing.mocks.servers import Servers
 from gateway_testing.samples import features, observation, predictions, probes, sites
 from gateway_testing.samples.cases import Case, Layout
+from pairs import bundles
 
 CONCURRENT_CASES = 12
 FILES = 4
@@ -106,13 +107,25 @@ class _Batch:
         if agent.rejections(folder):
             raise LoadError("Envoy rejected a resource")
         # The status and the predictions come first, because the agent revises both by the requests that it sees.
-        for row in await api.status():
+        rows = await api.status()
+        for row in rows:
             subject = row["object"]
             if row["state"] in ("broken", "warning") and (result := self.results.get(subject["name"][:5])):
                 result.findings[f"{subject['kind']} {row.get('code')}"] = row["why"]
+        if self.settings.trace and any(case.layout is Layout.ALONE for case, _ in self.cases.values()):
+            await self._check_bundle(folder, rows)
         await asyncio.gather(*(self._probe(api, gateway) for gateway in self.cases))
         if agent.rejections(folder):
             raise LoadError("Envoy rejected a resource")
+
+    async def _check_bundle(self, folder: Path, rows: list[Json]) -> None:
+        plugin = self.settings.agent.with_name("kubectl-gateway")
+        redacted = [gateway for gateway, (case, _) in self.cases.items() if bundles.REDACTED_FEATURE in case.names]
+        for name, fault in (await asyncio.to_thread(bundles.faults, plugin, folder, rows, redacted)).items():
+            # A shared object belongs to all cases.
+            for result in [self.results[name[:5]]] if name[:5] in self.results else self.results.values():
+                result.failures["bundle"] = fault
+                result.required_failed = True
 
     async def _probe(self, api: Api, gateway: str) -> None:
         (case, port), result = self.cases[gateway], self.results[gateway]

@@ -37,7 +37,7 @@ def _arguments() -> argparse.Namespace:
         description="Checks that each pair of features works, or that the status says why."
     )
     add = parser.add_argument
-    add("--agent", type=Path, required=True, help="the gateway-agent binary")
+    add("--agent", type=Path, required=True, help="the gateway-agent binary, with kubectl-gateway beside it")
     add("--envoy", type=Path, required=True, action="append", help="an Envoy binary; trace is compared with the first")
     add("--sample", type=int, metavar="N", help="run N of the pairs, each in two orders")
     add("--seed", type=int, default=1, help="selects the sample and the order of objects and files")
