@@ -156,7 +156,7 @@ fn drains_between(before: &PipelineOutput, after: &PipelineOutput, served: &BTre
         for GatewayDrain { gateway, listeners, .. } in published(before, after, ir_key) {
             let noun = if listeners.len() == 1 { "listener" } else { "listeners" };
             let mut note = format!(
-                "Envoy drains {noun} {} after a change, and closes the open connections after the drain time",
+                "Envoy drains {noun} {} after a change, and closes the open connections within the drain time",
                 list(&listeners, "and")
             );
             if after.try_slot_inputs(ir_key).is_err() {

@@ -1,7 +1,6 @@
 //! Gathers evidence, answers queries, and reports problems. The crates that serve don't know it.
 
 pub mod access;
-pub mod attribution;
 pub mod authentication;
 pub mod dashboard;
 pub mod drains;

@@ -7,10 +7,9 @@ use std::sync::{Arc, Mutex};
 use gateway_agent_controller::externals::last_good::discovery_store::DiscoveryStore;
 use gateway_agent_controller::externals::last_good::restorer::RestoreSources;
 use gateway_agent_controller::host_ports::PortOwners;
-use gateway_agent_controller::translation::quarantine_store::QuarantineStore;
-use gateway_agent_controller::translation::{
-    self, ExternalChannels, LatestTranslation, QuarantineInputs, TranslationOutputs,
-};
+use gateway_agent_controller::translation::quarantine::Quarantine;
+use gateway_agent_controller::translation::quarantine::store::QuarantineStore;
+use gateway_agent_controller::translation::{self, ExternalChannels, LatestTranslation, TranslationOutputs};
 use gateway_agent_controller::{extension_servers, externals};
 use gateway_agent_diagnosis::access::Access;
 use gateway_agent_diagnosis::drains::ListenerDrains;
@@ -24,13 +23,13 @@ use gateway_agent_diagnosis::keeping::checkpoint::HistoryCheckpoint;
 use gateway_agent_diagnosis::keeping::hand_over::HandOver;
 use gateway_agent_diagnosis::keeping::ready_proxies;
 use gateway_agent_diagnosis::paging::Pager;
+use gateway_agent_diagnosis::query_service;
 use gateway_agent_diagnosis::query_service::explain_service::ExplainService;
 use gateway_agent_diagnosis::query_service::freshness::FreshnessCheck;
 use gateway_agent_diagnosis::query_service::kept_expressions::KeptExpressions;
 use gateway_agent_diagnosis::query_service::limits::QueryLimits;
 use gateway_agent_diagnosis::query_service::preview::Previewer;
 use gateway_agent_diagnosis::unprotected::UnprotectedRoutes;
-use gateway_agent_diagnosis::{attribution, query_service};
 use gateway_agent_history::journal::Journal;
 use gateway_agent_history::keeper::HistoryKeeper;
 use gateway_agent_history::request_log::store::RequestLog;
@@ -57,7 +56,7 @@ use gateway_api::envoy_gateway::RuntimeFlag;
 use gateway_api::names::{HOST_API_SOCKET, HOST_XDS_SOCKET};
 use kube::{Api, Client};
 use tokio::net::TcpListener;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 
@@ -73,9 +72,6 @@ use crate::cluster::{ClusterHandles, ClusterInputs, ClusterSettings};
 use crate::lifecycle::rate_limit::start as start_rate_limit;
 use crate::program::logging::LogLevel;
 use crate::program::settings::Settings;
-
-/// How many verdicts on rejected objects can queue for the next translation. Any others are found again after it.
-const VERDICT_QUEUE: usize = 16;
 
 /// The last valid content of the watched files, kept in the state directory.
 const LAST_READ: &str = "last-read";
@@ -673,21 +669,9 @@ impl<'s> Components<'s> {
         })
     }
 
-    /// Starts finding the objects behind NACKs, and persisting them.
-    fn start_quarantine(&self, cache: translation::SharedCache) -> QuarantineInputs {
-        let (verdict_sender, verdicts) = mpsc::channel(VERDICT_QUEUE);
-        let attributing = attribution::run(
-            self.latest.clone(),
-            self.ledger.clone(),
-            cache,
-            verdict_sender,
-            self.stop.clone(),
-        );
-        self.tasks.spawn_essential("NACK attribution", attributing);
-        QuarantineInputs {
-            verdicts,
-            remembered: self.quarantine_store().start(&self.tasks),
-        }
+    /// Starts persisting the objects behind NACKs.
+    fn start_quarantine(&self, cache: translation::SharedCache) -> Quarantine {
+        Quarantine::new(self.quarantine_store().start(&self.tasks), self.ledger.clone(), cache)
     }
 
     /// Watches the cluster or the files.

@@ -70,7 +70,6 @@ pub(super) fn desired(
         loaded,
         at: _,
         trace: _,
-        verdicts: _,
     } = translated;
     // Only the binary counts here: the proxies that it replaces must not change a bootstrap.
     let envoy = outcome.config.host_envoy.unwrap_or(EnvoyVersion::DEFAULT);
@@ -135,7 +134,6 @@ mod tests {
             loaded: Arc::default(),
             at: std::time::Instant::now(),
             trace: Default::default(),
-            verdicts: 0,
         };
         let DesiredFleets { proxies, unknown, .. } = desired(&translated, None, Duration::ZERO);
         assert!(proxies.is_empty());

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_xds::table::ResourceType;
+use gateway_xds::table::{ResourceType, XdsResources};
 use tokio::sync::{Notify, mpsc};
 
 use super::node::NodeIdentity;
@@ -184,6 +184,20 @@ struct Streams {
     trials: BTreeMap<u64, mpsc::UnboundedSender<TrialRequest>>,
     /// What [`Ledger::used_up_slots`] hasn't returned yet.
     used_up_slots: Vec<(Arc<str>, String)>,
+    /// What [`Ledger::take_accepted`] hasn't returned yet.
+    accepted: BTreeMap<Arc<str>, RoutingVersion>,
+}
+
+/// The version of a table's clusters, listeners and routes. Endpoints and certificates also change between translations.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RoutingVersion([String; 3]);
+
+impl RoutingVersion {
+    /// The version of `table`.
+    pub fn of(table: &XdsResources) -> Self {
+        let kinds = [ResourceType::Cluster, ResourceType::Listener, ResourceType::Route];
+        Self(kinds.map(|kind| table.of(kind).version_info()))
+    }
 }
 
 /// A handle to one stream's ledger entry. Dropping it removes the entry.
@@ -271,6 +285,27 @@ impl Ledger {
         self.with(|streams| std::mem::take(&mut streams.used_up_slots))
     }
 
+    /// By IR key, the last table that a proxy has accepted as a whole since the last call.
+    pub fn take_accepted(&self) -> BTreeMap<Arc<str>, RoutingVersion> {
+        self.with(|streams| std::mem::take(&mut streams.accepted))
+    }
+
+    /// The IDs of the proxies of the fleet `ir_key` that have replied to their first listeners.
+    pub fn started_proxies(&self, ir_key: &str) -> Vec<Arc<str>> {
+        let mut started = Vec::new();
+        self.with(|streams| {
+            for NodeDelivery { node, types, .. } in streams.open.values() {
+                if *node.ir_key == *ir_key
+                    && let Some(listeners) = types.get(&ResourceType::Listener)
+                    && (listeners.acknowledged.is_some() || listeners.rejected.is_some())
+                {
+                    started.push(Arc::clone(&node.id));
+                }
+            }
+        });
+        started
+    }
+
     /// Passes `request` to the newest stream for its type of the proxy `node`. Without one, it gets no reply.
     pub(crate) fn send_trial(&self, ir_key: &str, node: &str, request: TrialRequest) {
         self.with(|streams| {
@@ -332,6 +367,13 @@ impl StreamEntry {
     pub fn record_nack(&self, kind: ResourceType, rejection: NackedResponse) {
         self.update(kind, |delivery| delivery.rejected = Some(rejection));
         self.ledger.nacked.notify_one();
+    }
+
+    /// Records that a proxy of the fleet `ir_key` has accepted all of `table`.
+    pub(crate) fn record_accepted(&self, ir_key: &Arc<str>, table: &XdsResources) {
+        let version = RoutingVersion::of(table);
+        self.ledger
+            .with(|streams| streams.accepted.insert(Arc::clone(ir_key), version));
     }
 
     /// Records why the proxy gets no filter slots.

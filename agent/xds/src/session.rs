@@ -537,6 +537,9 @@ impl<R: Request> Session<R> {
 
     /// Brings the ledger up to date when there is nothing more to send.
     fn update_ledger(&mut self) {
+        if let Some(snapshot) = self.stream.accepted_snapshot() {
+            self.ledger_entry.record_accepted(&self.node.ir_key, &snapshot.table);
+        }
         self.clear_resolved_rejections();
         self.record_settled_types();
         self.record_held_changes();

@@ -21,11 +21,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use gateway_agent_controller::status_writer::StatusWriter;
-use gateway_agent_controller::translation::quarantine_store::QuarantineChannels;
-use gateway_agent_controller::translation::{
-    self, ExternalChannels, LatestTranslation, QuarantineInputs, TranslationOutputs,
-};
-use gateway_agent_diagnosis::attribution;
+use gateway_agent_controller::translation::quarantine::Quarantine;
+use gateway_agent_controller::translation::quarantine::store::QuarantineChannels;
+use gateway_agent_controller::translation::{self, ExternalChannels, LatestTranslation, TranslationOutputs};
 use gateway_agent_history::journal::Journal;
 use gateway_agent_provider::kube::{self as provider, StatusCache, WatchSettings};
 use gateway_agent_support::metrics::Metrics;
@@ -39,7 +37,7 @@ use gateway_tests::certificates::{self, TestCa};
 use gateway_tests::wait;
 use gateway_xds::table::{ResourceType, XdsResources};
 use serde_json::{Value, json};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::api_server::ApiServer;
@@ -110,7 +108,6 @@ fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> LatestTranslation {
         stop.clone(),
     );
     let (translated, latest) = watch::channel(None);
-    let (judge, verdicts) = mpsc::channel(1);
     let readers = TranslationOutputs {
         snapshots: snapshots.clone(),
         latest: translated,
@@ -132,26 +129,16 @@ fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> LatestTranslation {
         servers: fixed(),
         older_proxies: fixed(),
     };
-    let refusals = QuarantineInputs {
-        verdicts,
-        remembered: QuarantineChannels {
-            known: fixed(),
-            held: watch::Sender::default(),
-        },
+    let store = QuarantineChannels {
+        known: fixed(),
+        held: watch::Sender::default(),
     };
+    let quarantine = Quarantine::new(store, Ledger::new(), readers.cache.clone());
     tokio::spawn(proxy::follow(snapshots.follow(&FLEET.into()), Arc::clone(received)));
-    let cache = readers.cache.clone();
-    tokio::spawn(attribution::run(
-        latest.clone(),
-        Ledger::new(),
-        cache,
-        judge,
-        stop.clone(),
-    ));
     tokio::spawn(translation::run(
         objects,
         questions,
-        refusals,
+        quarantine,
         Arc::clone(&config),
         Arc::default(),
         readers,

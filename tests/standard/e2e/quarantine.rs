@@ -302,8 +302,8 @@ async fn policy_is_blamed_although_only_its_route_is_new_and_is_released_when_it
         .expect_status("EnvoyExtensionPolicy", "shop/lab", refused)
         .await;
     let resources = fixture.agent.translated().outcome.resources.clone();
-    let mut routes = resources.http_routes().iter();
-    assert!(routes.all(|route| route.metadata.refused.is_none()));
+    let quarantined: Vec<_> = resources.fleet_versions().map(|(_, object)| object.kind()).collect();
+    assert_eq!(quarantined, ["EnvoyExtensionPolicy"]);
 
     let corrected = lua_policy("function envoy_on_request(handle) end");
     fixture.agent.write("lua.yaml", &[&corrected]);
@@ -320,4 +320,82 @@ async fn rejected_rule_is_closed_and_the_other_rule_of_its_route_serves() {
         .wait_for_response(&get("lab.example.com/bad"), |response| response.status == 500)
         .await;
     assert_eq!(get("lab.example.com/").send(fixture.port).await.unwrap().status, 200);
+}
+
+#[tokio::test]
+async fn new_route_loses_against_a_serving_patch_and_is_released_when_the_patch_goes() {
+    let fixture = GatewayFixture::start(&[&simple_route("web")]).await;
+    fixture
+        .agent
+        .write("patch.yaml", &[&virtual_host_patch("lab.example.com")]);
+    expect_lab(&fixture, 418).await;
+
+    fixture
+        .agent
+        .write("lab.yaml", &[&simple_route("lab"), &simple_route("den")]);
+    fixture.wait_for_success(&get("den.example.com/")).await;
+    assert_eq!(get("lab.example.com/").send(fixture.port).await.unwrap().status, 418);
+    let refused = "parents: [{conditions: [{type: Accepted, status: 'False'}, {}]}]";
+    fixture.agent.expect_status("HTTPRoute", "shop/lab", refused).await;
+
+    fixture.agent.remove("patch.yaml");
+    expect_lab(&fixture, 200).await;
+}
+
+#[tokio::test]
+async fn new_patch_loses_against_a_serving_route_and_is_released_when_the_route_goes() {
+    let fixture = GatewayFixture::start(&[&simple_route("web")]).await;
+    fixture.agent.write("lab.yaml", &[&simple_route("lab")]);
+    expect_lab(&fixture, 200).await;
+
+    fixture
+        .agent
+        .write("patch.yaml", &[&virtual_host_patch("lab.example.com")]);
+    let refused = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: Invalid}]}]";
+    fixture
+        .agent
+        .expect_status("EnvoyPatchPolicy", "infra/by-hand", refused)
+        .await;
+    assert_eq!(get("lab.example.com/").send(fixture.port).await.unwrap().status, 200);
+
+    fixture.agent.remove("lab.yaml");
+    expect_lab(&fixture, 418).await;
+}
+
+#[tokio::test]
+async fn gateway_that_admits_a_listener_set_with_a_rejected_policy_is_not_rolled_back() {
+    let set = "apiVersion: gateway.networking.k8s.io/v1
+kind: ListenerSet
+metadata: {name: lab, namespace: shop}
+spec: {parentRef: {name: edge, namespace: infra}, listeners: [{name: http, protocol: HTTP, port: OWN_PORT}]}
+---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: ClientTrafficPolicy
+metadata: {name: lab, namespace: shop}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: ListenerSet, name: lab}]
+  headers: {earlyRequestHeaders: {set: [{name: x-a, value: '%CEL(Typo{})%'}]}}";
+    let fixture = GatewayFixture::start(&[]).await;
+    fixture.agent.write(
+        "set.yaml",
+        &[
+            &set.replace("OWN_PORT", &ports::listener(1).to_string()),
+            &simple_route("lab"),
+        ],
+    );
+    expect_lab(&fixture, 200).await;
+
+    let gateway = GATEWAY.replace("8080", &fixture.port.to_string()).replace(
+        "  listeners:",
+        "  allowedListeners: {namespaces: {from: All}}\n  listeners:",
+    );
+    fixture.agent.write("objects.yaml", &[&gateway]);
+    let refused = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: Invalid}]}]";
+    fixture
+        .agent
+        .expect_status("ClientTrafficPolicy", "shop/lab", refused)
+        .await;
+    let resources = fixture.agent.translated().outcome.resources.clone();
+    let quarantined: Vec<_> = resources.fleet_versions().map(|(_, object)| object.kind()).collect();
+    assert_eq!(quarantined, ["ClientTrafficPolicy"]);
 }

@@ -1,8 +1,8 @@
-//! Tenants that share ports: whichever comes or goes, the connections of the others stay open.
+//! Tenants that share ports: whichever comes, goes or makes a mistake, the others keep serving.
 
 use gateway_plugin_input::exit::Exit;
 use gateway_tests::backend::EchoBackend;
-use gateway_tests::certificates::{TestCa, secret};
+use gateway_tests::certificates::{CertAndKey, TestCa, config_map, secret};
 use gateway_tests::client::{Connection, get, loopback};
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{http_route, service};
@@ -175,4 +175,62 @@ async fn connections_of_other_tenants_survive_the_101st_filter_chain_and_the_rem
             assert!(!out.contains(unwanted), "{unwanted} in {out}");
         }
     }
+}
+
+/// A certificate in an X.509 version that does not exist. Only Envoy checks that field.
+fn unreadable(pair: CertAndKey) -> CertAndKey {
+    const VERSION_3: [u8; 5] = [0xa0, 0x03, 0x02, 0x01, 0x02];
+    let mut der = pem::parse(&pair.certificate).expect("it is PEM").into_contents();
+    let start = der.windows(VERSION_3.len()).position(|field| field == VERSION_3);
+    let version = start.and_then(|start| der.get_mut(start + VERSION_3.len() - 1));
+    *version.expect("it has version 3") += 1;
+    CertAndKey {
+        certificate: pem::encode(&pem::Pem::new("CERTIFICATE", der)),
+        key: pair.key,
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn two_rejected_certificates_close_their_own_listeners_and_not_the_ca_of_the_gateway() {
+    let authority = TestCa::new();
+    let cart = EchoBackend::start("cart").await;
+    let shared = "  allowedListeners: {namespaces: {from: All}}
+  tls: {frontend: {default: {validation: {mode: AllowInsecureFallback, caCertificateRefs: [{group: '', kind: ConfigMap, name: clients}]}}}}
+  listeners:";
+    let gateway = gateway_with_envoy_proxy("shutdown: {drainTimeout: 1s}")
+        .replace("PORT", &ports::listener(0).to_string())
+        .replace("  listeners:", shared);
+    let cart = service("shop", "cart", &[("127.0.0.1", cart.port)]);
+    let clients = config_map("infra", "clients", &authority);
+    let host = StandaloneAgent::start(AGENT, &envoy::binary(), &[&gateway, &cart, &clients]);
+    add_tenant(&host, "blog", 2001, &authority);
+    let mut blog = Held::open("blog", ports::HTTPS, &authority).await;
+
+    let mut with_mistakes = Vec::new();
+    for name in ["lab", "den"] {
+        let set = listener_set(name, 2002, &authority);
+        let (set, _secret) = set.split_once("\n---\n").unwrap();
+        let pair = unreadable(authority.certificate(&format!("{name}.example.com")));
+        with_mistakes.extend([set.to_owned(), secret("shop", name, &pair)]);
+    }
+    host.write(
+        "mistakes.yaml",
+        &with_mistakes.iter().map(String::as_str).collect::<Vec<_>>(),
+    );
+    for name in ["lab", "den"] {
+        wait::until("the quarantine", async || {
+            let report = host.explain("ListenerSet", "shop", name).await?.to_string();
+            anyhow::ensure!(report.contains("rejected by Envoy: "), "{report}");
+            Ok(())
+        })
+        .await;
+    }
+    add_tenant(&host, "wiki", 2003, &authority);
+    Held::open("wiki", ports::HTTPS, &authority).await;
+    blog.request().await.unwrap();
+
+    std::fs::remove_file(host.objects().join("mistakes.yaml")).unwrap();
+    add_tenant(&host, "lab", 2002, &authority);
+    Held::open("lab", ports::HTTPS, &authority).await;
+    blog.request().await.unwrap();
 }

@@ -185,7 +185,6 @@ mod tests {
             loaded,
             at: Instant::now(),
             trace: gateway_agent_support::telemetry::trace::Trace::default(),
-            verdicts: 0,
         })));
         assert_eq!(depth(), 0.0);
         provide.send_replace(Some(Arc::default()));

@@ -1,6 +1,6 @@
 //! The translation loop: turns each set of objects into an outcome. The latest set wins; nothing queues.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -8,7 +8,7 @@ use gateway_agent_provider::LoadedObjects;
 use gateway_agent_support::metrics::Metrics;
 use gateway_agent_support::program::clock::Clock;
 use gateway_agent_support::program::tasks::spawn;
-use gateway_agent_support::program::waiting::{changed, send_if_changed};
+use gateway_agent_support::program::waiting::changed;
 use gateway_agent_support::telemetry::trace::{Span, Trace};
 use gateway_agent_xds::cache::{FleetMetadata, PublishResult, Snapshot, SnapshotCache};
 use gateway_agent_xds::metrics::XdsMetrics;
@@ -23,7 +23,7 @@ use gateway_resources::externals::{Externals, FetchRequests};
 use gateway_translate::translate::Translation;
 use gateway_xds::MetadataScope;
 use gateway_xds::table::{ResourceType, XdsResources};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, error, info, warn};
 
@@ -33,9 +33,9 @@ use crate::translation::change_wait::ChangeWait;
 use crate::translation::endpoints::{SharedFollower, beside_other_tasks};
 use crate::translation::first_wait::{FirstWait, RECHECK_INTERVAL, RestoringKinds};
 use crate::translation::observer::{TranslatedObjects, TranslationObserver};
-use crate::translation::quarantine::{Quarantine, QuarantinedObject};
-use crate::translation::quarantine_store::QuarantineChannels;
+use crate::translation::quarantine::Quarantine;
 use crate::translation::retention::RetainedProxies;
+pub use crate::translation::shared_cache::SharedCache;
 
 mod change_wait;
 mod endpoints;
@@ -43,8 +43,8 @@ pub mod first_wait;
 pub mod metrics;
 pub mod observer;
 pub mod quarantine;
-pub mod quarantine_store;
 pub(crate) mod retention;
+mod shared_cache;
 
 /// The longest time between translations, in case the system clock is changed.
 const MAX_INTERVAL: Duration = Duration::from_mins(10);
@@ -66,32 +66,10 @@ pub struct PublishedTranslation {
     pub at: Instant,
     /// The trace of the change, for the spans of the writes that it causes.
     pub trace: Trace,
-    /// How many verdicts on NACKs the quarantine had followed.
-    pub verdicts: u64,
 }
 
 /// A watch of the latest translation; `None` before the first.
 pub type LatestTranslation = watch::Receiver<Option<Arc<PublishedTranslation>>>;
-
-/// The cache kept from one translation to the next. Previews start with a copy.
-#[derive(Clone, Debug, Default)]
-pub struct SharedCache(Arc<Mutex<pipeline::Cache>>);
-
-impl SharedCache {
-    /// A copy, once a translation that is under way has ended.
-    pub fn copy(&self) -> pipeline::Cache {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    fn translate(&self, resources: &Resources, config: &Config) -> PipelineOutput {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // A translation that panics leaves the cache empty.
-        let mut cache = std::mem::take(&mut *kept);
-        let outcome = pipeline::run_for_proxies(resources, config, &mut cache);
-        *kept = cache;
-        outcome
-    }
-}
 
 /// The consumers of a translation.
 #[derive(Clone, Debug)]
@@ -150,20 +128,11 @@ impl ExternalChannels {
     }
 }
 
-/// The inputs of the quarantine.
-#[derive(Debug)]
-pub struct QuarantineInputs {
-    /// The culprits of each search for the cause of a NACK.
-    pub verdicts: mpsc::Receiver<Vec<QuarantinedObject>>,
-    /// The persisted quarantine, shared with earlier and other agents.
-    pub remembered: QuarantineChannels,
-}
-
 /// Translates every new set of objects, and again when external data arrives or proxies reject an object, until `stop`.
 pub async fn run(
     mut objects: watch::Receiver<Option<Arc<LoadedObjects>>>,
     external: ExternalChannels,
-    quarantine_inputs: QuarantineInputs,
+    quarantine: Quarantine,
     config: Arc<Config>,
     runtime_flags: Arc<RuntimeFlags>,
     outputs: TranslationOutputs,
@@ -178,17 +147,15 @@ pub async fn run(
     ));
     let mut translator = Translator {
         external,
-        quarantine_inputs,
         config,
         runtime_flags,
         outputs,
         follower,
         retained: RetainedProxies::default(),
-        quarantine: Quarantine::default(),
+        quarantine,
         first_wait: FirstWait::default(),
         change_wait: ChangeWait::default(),
     };
-    translator.restore_quarantine();
 
     let mut trigger = "objects";
     let mut seen = SystemTime::now();
@@ -209,14 +176,7 @@ pub async fn run(
             () = changed(&mut translator.external.answers) => "download",
             () = changed(&mut translator.external.servers) => "extension-server",
             () = changed(&mut translator.external.older_proxies) => "envoy-version",
-            () = changed(&mut translator.quarantine_inputs.remembered.known) => {
-                translator.restore_quarantine();
-                "quarantine"
-            }
-            Some(verdict) = translator.quarantine_inputs.verdicts.recv() => {
-                translator.quarantine.follow(verdict);
-                "quarantine"
-            }
+            () = translator.quarantine.changed() => "quarantine",
         };
         seen = SystemTime::now();
 
@@ -252,7 +212,6 @@ impl Schedule {
 /// What the translation loop keeps from one round to the next.
 struct Translator {
     external: ExternalChannels,
-    quarantine_inputs: QuarantineInputs,
     config: Arc<Config>,
     runtime_flags: Arc<RuntimeFlags>,
     outputs: TranslationOutputs,
@@ -264,12 +223,6 @@ struct Translator {
 }
 
 impl Translator {
-    /// Adds the objects that other or earlier agents have quarantined.
-    fn restore_quarantine(&mut self) {
-        let known = &mut self.quarantine_inputs.remembered.known;
-        self.quarantine.restore(&known.borrow_and_update());
-    }
-
     /// Translates `loaded` and publishes the result. `trigger` names the input that changed at `seen`.
     async fn translate(&mut self, mut loaded: Arc<LoadedObjects>, trigger: &'static str, seen: SystemTime) -> Schedule {
         self.outputs
@@ -310,13 +263,11 @@ impl Translator {
             self.change_wait.end(&missing);
         }
 
-        let round = Round {
-            verdicts: self.quarantine.verdicts(),
-            seen,
-            started,
-            trace,
-        };
+        let round = Round { seen, started, trace };
         let replaced = beside_other_tasks(|| publish(outcome, loaded, round, &self.follower, &self.outputs));
+        if let Some(published) = &*self.outputs.latest.borrow() {
+            self.quarantine.on_published(&published.outcome, &published.loaded);
+        }
         Schedule {
             valid_for,
             cooldown: cooldown_after(started.elapsed()),
@@ -335,7 +286,8 @@ impl Translator {
         let mut span = trace.span("translate", Instant::now());
         span.set_count("gateway.objects", loaded.resources.len());
         let mut resources = self.complete_input(loaded, now, answers);
-        let rolled_back = self.apply_quarantine(loaded, &mut resources);
+        let rolled_back = self.quarantine.apply(loaded, &mut resources);
+        self.outputs.metrics.quarantined(self.quarantine.len());
         let mut outcome = self.run_pipeline(resources, span).await?;
         for (ir_key, why) in rolled_back {
             if let Some(snapshot) = outcome.snapshots.get_mut(&ir_key) {
@@ -352,7 +304,7 @@ impl Translator {
         outcome: &PipelineOutput,
     ) -> Option<(LoadedObjects, BTreeSet<Arc<str>>)> {
         let published = self.outputs.latest.borrow().clone()?;
-        let cache = self.outputs.cache.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let cache = self.outputs.cache.lock();
         let waiting = self.change_wait.waiting_namespaces(outcome, &cache)?;
         let resources = change_wait::other_changes(&published.loaded.resources, &loaded.resources, &waiting)?;
         let others = LoadedObjects {
@@ -379,15 +331,6 @@ impl Translator {
         resources.set_runtime_flags(Arc::clone(&self.runtime_flags));
         self.retained.restore(&mut resources);
         resources
-    }
-
-    /// Does [`Quarantine::apply`], and passes what is still quarantined to the store and the metrics.
-    fn apply_quarantine(&mut self, loaded: &LoadedObjects, resources: &mut Resources) -> BTreeMap<Arc<str>, String> {
-        let rolled_back = self.quarantine.apply(loaded, resources);
-        let held = &self.quarantine_inputs.remembered.held;
-        send_if_changed(held, self.quarantine.held());
-        self.outputs.metrics.quarantined(held.borrow().len());
-        rolled_back
     }
 
     /// Runs the pipeline on a blocking thread, and ends `span`. Returns `None` if it panics.
@@ -459,8 +402,6 @@ fn valid_for(translation: &Translation, now: Option<Timestamp>) -> Duration {
 
 /// One round of the translation loop.
 struct Round {
-    /// How many verdicts on NACKs the quarantine had followed.
-    verdicts: u64,
     /// When its input arrived.
     seen: SystemTime,
     started: Instant,
@@ -476,12 +417,7 @@ fn publish(
     follower: &SharedFollower,
     outputs: &TranslationOutputs,
 ) -> Vec<Arc<str>> {
-    let Round {
-        verdicts,
-        seen,
-        started,
-        trace,
-    } = round;
+    let Round { seen, started, trace } = round;
     let now = SystemTime::now();
     let before = outputs.latest.borrow().clone();
     if let Some(before) = &before {
@@ -524,7 +460,6 @@ fn publish(
         loaded,
         at: Instant::now(),
         trace,
-        verdicts,
     };
     outputs.latest.send_replace(Some(Arc::new(translated)));
     replaced
@@ -537,7 +472,7 @@ fn record_changes(
     loaded: &LoadedObjects,
     outputs: &TranslationOutputs,
 ) {
-    let cache = outputs.cache.0.lock().unwrap_or_else(PoisonError::into_inner);
+    let cache = outputs.cache.lock();
     let before = TranslatedObjects {
         loaded: &before.loaded,
         outcome: &before.outcome,
@@ -564,6 +499,7 @@ fn publish_snapshots(
     let service_backends = Arc::new(outcome.service_backends());
     let mut follower = follower.lock();
     follower.end_translation(outcome, |key| keeps_snapshot(outcome, key));
+    follower.publish_endpoints(&outputs.snapshots, &outputs.xds_metrics);
     let mut replaced = Vec::new();
     for (key, snapshot) in &outcome.snapshots {
         if let Some(reason) = &snapshot.held_back {
@@ -764,7 +700,6 @@ mod tests {
 
     fn publish_to(outputs: &TranslationOutputs, outcome: PipelineOutput) {
         let round = Round {
-            verdicts: 0,
             seen: SystemTime::now(),
             started: Instant::now(),
             trace: Trace::default(),

@@ -163,16 +163,12 @@ pub(super) fn held_back_fleets(outcome: &PipelineOutput) -> impl Iterator<Item =
 
 /// The objects that are marked as rejected by Envoy. Only the leader reports them.
 pub(super) fn quarantined_objects(translated: &PublishedTranslation) -> BTreeSet<EventCause> {
-    let written = &translated.loaded.resources;
-    let served = &translated.outcome.resources;
     let mut problems = BTreeSet::new();
-    for (kind, key) in written.changed_objects(served).chain(written.changed_policies(served)) {
-        if let Some(metadata) = served.metadata(kind.names().kind, key)
-            && let Some(rejection) = &metadata.refused
-        {
+    for (_, object) in translated.outcome.resources.fleet_versions() {
+        if let Some(rejection) = &object.metadata().refused {
             problems.insert(EventCause::Quarantined {
-                kind,
-                key: key.clone(),
+                kind: object.row(),
+                key: object.key(),
                 text: rejection.message.as_str().into(),
             });
         }

@@ -100,7 +100,6 @@ impl TestRun {
             loaded,
             at,
             trace: Trace::default(),
-            verdicts: 0,
         };
         self.translations.send_replace(Some(Arc::new(published)));
     }

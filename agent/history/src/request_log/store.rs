@@ -399,7 +399,6 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
                 loaded,
                 at: self.at(second),
                 trace: Trace::default(),
-                verdicts: 0,
             };
             self.translations.send_replace(Some(Arc::new(published)));
         }

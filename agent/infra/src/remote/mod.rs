@@ -119,7 +119,6 @@ fn on_translation(
         loaded,
         at: _,
         trace,
-        verdicts: _,
     } = translated;
     state.on_translation(&outcome.translation, loaded.complete, trace, Instant::now());
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DeltaDiscoveryResponse};
+use gateway_envoy_process::nack::taken_address;
 use gateway_xds::table::{Resource, ResourceType};
 use gateway_xds::{with_usual_names, without_content_hash, without_hashes};
 
@@ -267,6 +268,27 @@ impl XdsStream {
         Some(published.table.of(kind).version_info())
     }
 
+    /// The published snapshot, if the proxy has accepted all of it. A port that is in use is no mistake in a snapshot.
+    pub(crate) fn accepted_snapshot(&self) -> Option<&Snapshot> {
+        let published = self.published.as_deref()?;
+        for kind in ResourceType::ALL {
+            let is_needed =
+                matches!(kind, ResourceType::Listener | ResourceType::Route) && !published.table.of(kind).is_empty();
+            let is_accepted = match self.proxy.types.get(&kind) {
+                Some(state) if state.rejected.is_empty() => self.settled(kind).is_some(),
+                Some(state) => state
+                    .rejected
+                    .values()
+                    .all(|rejected| taken_address(&rejected.text).is_some()),
+                None => !is_needed,
+            };
+            if !is_accepted {
+                return None;
+            }
+        }
+        self.is_quiet().then_some(published)
+    }
+
     /// Whether nothing is in flight or waiting to be sent.
     pub fn is_quiet(&self) -> bool {
         self.proxy.is_quiet()
@@ -364,6 +386,9 @@ impl XdsStream {
             }
         } else if !removed.is_empty() {
             state.forget(&removed.into_iter().collect());
+            if kind == ResourceType::Secret {
+                state.retry_rejected_secrets();
+            }
         }
 
         if wildcard_began && let Some(table) = table {

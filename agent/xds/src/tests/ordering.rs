@@ -321,6 +321,24 @@ fn a_rejected_secret_is_sent_again_when_its_listener_changes() {
     assert!(!client.stream.is_rejecting(Secret));
 }
 
+#[test]
+fn a_rejected_secret_is_sent_again_when_another_secret_is_corrected_or_no_longer_requested() {
+    let mut client = settled(XdsVariant::Delta, &["listener l 1 ca s", "secret ca 1", "secret s 1"]);
+    client.subscribe(Secret, &["s"]);
+    client.ack(Secret);
+    assert_eq!(client.change(Secret, &["ca"], &[]), ["secret +ca"]);
+    assert_eq!(client.nack(Secret, "bad certificate"), NONE);
+
+    let corrected = ["listener l 1 ca s", "secret ca 1", "secret s 2"];
+    assert_eq!(client.publish(&corrected), ["secret +s"]);
+    assert_eq!(client.ack(Secret), ["secret +ca"]);
+    assert_eq!(client.nack(Secret, "bad certificate"), NONE);
+
+    assert_eq!(client.change(Secret, &[], &["s"]), ["secret +ca"]);
+    client.ack(Secret);
+    assert!(!client.stream.is_rejecting(Secret));
+}
+
 /// A secret stays as long as a listener uses it whose replacement was rejected.
 #[test]
 fn a_rejected_listener_keeps_its_secrets() {

@@ -79,6 +79,14 @@ pub(super) fn of_secret(secret: &Resource, table: &XdsResources) -> Vec<TrialCon
     decoded.map(|cluster| config(tls_settings(&cluster, table))).collect()
 }
 
+/// A cluster that only trusts the CA certificates in `pem`.
+pub(super) fn of_ca(pem: &str) -> TrialConfig {
+    config(encode(&Cluster {
+        transport_socket: Some(secrets::trusting(pem)),
+        ..Cluster::default()
+    }))
+}
+
 fn clusters_mentioning<'t>(table: &'t XdsResources, name: &'t str) -> impl Iterator<Item = &'t Arc<Resource>> {
     let clusters = table.of(ResourceType::Cluster).iter();
     clusters.filter(move |cluster| may_mention(&cluster.body, name))

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddrV4};
 
 use envoy_types::pb::envoy::config::core::v3::socket_address::PortSpecifier;
 use envoy_types::pb::envoy::config::core::v3::{Address, SocketAddress, address};
-use envoy_types::pb::envoy::config::listener::v3::{FilterChain, Listener};
+use envoy_types::pb::envoy::config::listener::v3::{FilterChain, FilterChainMatch, Listener};
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use gateway_xds::message::decode::may_mention;
 use gateway_xds::message::decode::{contents, without_fields};
@@ -141,6 +141,31 @@ pub(super) fn of_secret(secret: &Resource, table: &XdsResources, unbindable: Soc
         }
     }
     configs
+}
+
+/// One filter chain with default settings for each certificate among `secrets`, if there is any.
+pub(super) fn of_certificates(secrets: &[&Resource], unbindable: SocketAddrV4) -> Option<TrialConfig> {
+    let mut listener = empty_listener(unbindable);
+    for (index, socket) in secrets.iter().filter_map(|secret| secrets::serving(secret)).enumerate() {
+        // No two chains may have the same match.
+        let matching = FilterChainMatch {
+            application_protocols: vec![index.to_string()],
+            ..FilterChainMatch::default()
+        };
+        listener.filter_chains.push(FilterChain {
+            filter_chain_match: Some(matching),
+            transport_socket: Some(socket),
+            ..FilterChain::default()
+        });
+    }
+    let has_chains = !listener.filter_chains.is_empty();
+    has_chains.then(|| TrialConfig::new(ResourceType::Listener, encode(&listener)))
+}
+
+/// The hashes by which [`of_routes`] knows the routes of a route configuration.
+pub(super) fn route_hashes(routes: &Resource) -> impl Iterator<Item = u64> {
+    let hosts = contents(&routes.body, VIRTUAL_HOSTS);
+    hosts.flat_map(|host| contents(host, ROUTES)).map(xxh3_64)
 }
 
 /// The filter chains of `table` that may mention `name`, each with its listener.

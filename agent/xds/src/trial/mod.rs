@@ -10,13 +10,12 @@ pub(crate) mod queue;
 pub(crate) mod request;
 mod secrets;
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher as _, RandomState};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use gateway_xds::message::decode::may_mention;
 use gateway_xds::message::encode::put_field;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use gateway_xds::{with_usual_names, without_hashes};
@@ -36,35 +35,17 @@ pub enum TrialResult {
     Rejected(String),
 }
 
-/// Why it is unknown whether a proxy would accept a configuration.
+/// The proxy has disconnected, or didn't reply in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TrialError {
-    /// The proxy has disconnected, or didn't reply in time.
-    NoReply,
-    /// No trial can show what is wrong with the target, as with a generic secret.
-    NoTrial,
-}
+pub struct NoReply;
 
-/// The resource that a proxy has rejected.
-#[derive(Clone, Debug)]
-pub struct TrialTarget {
-    /// The fleet of the proxy.
-    pub ir_key: Arc<str>,
-    /// The `node.id` of the proxy.
-    pub node: Arc<str>,
-    /// The type of the resource.
-    pub kind: ResourceType,
-    /// Its name, with or without hashes.
-    pub name: Arc<str>,
-}
-
-/// Tries versions of one rejected resource on the proxy that rejected it. It remembers the replies.
+/// Tries resources on one proxy, and remembers the replies. Each method blocks the thread until the proxy has replied.
 #[derive(Debug)]
 pub struct Trials {
     ledger: Ledger,
-    target: TrialTarget,
-    /// The plain names of the resources of the target's type, in the table that was rejected.
-    served_names: BTreeSet<String>,
+    ir_key: Arc<str>,
+    /// The `node.id` of the proxy.
+    node: Arc<str>,
     /// The address of the trial listeners. It is random, so that no object can imitate the error about it.
     address: SocketAddrV4,
     results: HashMap<u64, TrialResult>,
@@ -73,108 +54,114 @@ pub struct Trials {
 }
 
 impl Trials {
-    /// Trials of `target`, which is one of the `served` resources.
-    pub fn new(ledger: Ledger, target: TrialTarget, served: &XdsResources) -> Self {
-        let names = served
-            .of(target.kind)
-            .iter()
-            .map(|resource| without_hashes(&resource.name));
+    /// Trials on the proxy `node` of the fleet `ir_key`.
+    pub fn new(ledger: Ledger, ir_key: Arc<str>, node: Arc<str>) -> Self {
         let [host, port_high, port_low, ..] = RandomState::new().hash_one(()).to_le_bytes();
         // An address for documentation (RFC 5737), which no machine has.
         let address = Ipv4Addr::new(192, 0, 2, host.clamp(1, 254));
         Self {
             ledger,
-            served_names: names.map(str::to_owned).collect(),
-            target,
+            ir_key,
+            node,
             address: SocketAddrV4::new(address, u16::from_be_bytes([port_high, port_low]).max(1)),
             results: HashMap::new(),
             accepted_routes: HashSet::new(),
         }
     }
 
-    /// Whether the proxy would accept the target as it is in `table`. This blocks the thread until it has replied.
+    /// Leaves the routes of this route configuration, which the proxy serves, out of all trials.
+    pub fn skip_routes_of(&mut self, served: &Resource) {
+        self.accepted_routes.extend(listener::route_hashes(served));
+    }
+
+    /// Whether the proxy would accept `resource` of `table`, which has no filter slots. A runtime layer, and a secret
+    /// that isn't for TLS, have no trial and count as accepted.
     ///
     /// # Errors
-    /// If it doesn't reply, or if it would get the target and there is no trial for that.
-    pub fn judge(&mut self, table: &XdsResources) -> Result<TrialResult, TrialError> {
-        let table = table.without_slots();
-        let configs = self.configs(&table);
-        if configs.is_empty() && self.is_target_sent(&table) {
-            return Err(TrialError::NoTrial);
-        }
+    /// If the proxy doesn't reply.
+    pub fn judge(
+        &mut self,
+        kind: ResourceType,
+        resource: &Resource,
+        table: &XdsResources,
+    ) -> Result<TrialResult, NoReply> {
+        let configs = match kind {
+            ResourceType::Listener => vec![listener::of_listener(resource, table, self.address)],
+            ResourceType::Route => Vec::from_iter(listener::of_routes(
+                resource,
+                table,
+                &self.accepted_routes,
+                self.address,
+            )),
+            ResourceType::Cluster => cluster::of_cluster(resource, table),
+            ResourceType::Endpoints => cluster::of_endpoints(resource, table),
+            ResourceType::Secret => {
+                let mut configs = listener::of_secret(resource, table, self.address);
+                configs.extend(cluster::of_secret(resource, table));
+                configs
+            }
+            ResourceType::Runtime => Vec::new(),
+        };
         for config in configs {
-            let result = match self.results.get(&config.identity) {
-                Some(known) => known.clone(),
-                None => self.send(config)?,
-            };
-            if result != TrialResult::Accepted {
-                return Ok(result);
+            if let TrialResult::Rejected(error) = self.result_of(config)? {
+                let error = error.replace(NAME, without_hashes(&resource.name));
+                return Ok(TrialResult::Rejected(error));
             }
         }
         Ok(TrialResult::Accepted)
     }
 
-    /// Whether a proxy with `table` gets the target. It requests only the secrets that something refers to.
-    fn is_target_sent(&self, table: &XdsResources) -> bool {
-        let is_referred_to = |name: &str| {
-            let kinds = [ResourceType::Listener, ResourceType::Route, ResourceType::Cluster];
-            let mut users = kinds.into_iter().flat_map(|kind| table.of(kind).iter());
-            users.any(|user| may_mention(&user.body, name))
+    /// The certificates among `secrets` that the proxy rejects alone and with default settings, each with the message.
+    ///
+    /// # Errors
+    /// If the proxy doesn't reply.
+    pub fn rejected_certificates<'s>(
+        &mut self,
+        secrets: &[&'s Resource],
+    ) -> Result<Vec<(&'s Resource, String)>, NoReply> {
+        let Some(config) = listener::of_certificates(secrets, self.address) else {
+            return Ok(Vec::new());
         };
-        table.of(self.target.kind).iter().any(|resource| {
-            without_hashes(&resource.name) == without_hashes(&self.target.name)
-                && (self.target.kind != ResourceType::Secret || is_referred_to(&resource.name))
-        })
-    }
-
-    /// What must be accepted for the target in `table`. Without some objects it may have another name, so resources
-    /// with new names are tried too.
-    fn configs(&self, table: &XdsResources) -> Vec<TrialConfig> {
-        let mut configs = Vec::new();
-        for resource in table.of(self.target.kind).iter() {
-            let name = without_hashes(&resource.name);
-            if name != without_hashes(&self.target.name) && self.served_names.contains(name) {
-                continue;
-            }
-            match self.target.kind {
-                ResourceType::Listener => configs.push(listener::of_listener(resource, table, self.address)),
-                ResourceType::Route => {
-                    configs.extend(listener::of_routes(
-                        resource,
-                        table,
-                        &self.accepted_routes,
-                        self.address,
-                    ));
-                }
-                ResourceType::Cluster => configs.extend(cluster::of_cluster(resource, table)),
-                ResourceType::Endpoints => configs.extend(cluster::of_endpoints(resource, table)),
-                ResourceType::Secret => {
-                    configs.extend(listener::of_secret(resource, table, self.address));
-                    configs.extend(cluster::of_secret(resource, table));
-                }
-                ResourceType::Runtime => {}
-            }
+        let TrialResult::Rejected(error) = self.result_of(config)? else {
+            return Ok(Vec::new());
+        };
+        if let [secret] = secrets {
+            return Ok(vec![(secret, error)]);
         }
-        configs
+        let (first, second) = secrets.split_at(secrets.len() / 2);
+        let mut rejected = self.rejected_certificates(first)?;
+        rejected.extend(self.rejected_certificates(second)?);
+        Ok(rejected)
     }
 
-    fn send(&mut self, config: TrialConfig) -> Result<TrialResult, TrialError> {
+    /// Whether the proxy would accept the CA certificates in `pem` with default settings.
+    ///
+    /// # Errors
+    /// If the proxy doesn't reply.
+    pub fn judge_ca(&mut self, pem: &str) -> Result<TrialResult, NoReply> {
+        self.result_of(cluster::of_ca(pem))
+    }
+
+    fn result_of(&mut self, config: TrialConfig) -> Result<TrialResult, NoReply> {
         let TrialConfig {
             kind,
             body,
             identity,
             routes,
         } = config;
+        if let Some(known) = self.results.get(&identity) {
+            return Ok(known.clone());
+        }
         let (reply, replies) = mpsc::channel();
         let request = TrialRequest {
             kind,
             resource: named(body),
             reply,
         };
-        self.ledger.send_trial(&self.target.ir_key, &self.target.node, request);
+        self.ledger.send_trial(&self.ir_key, &self.node, request);
 
-        let result = match replies.recv_timeout(REPLY_TIMEOUT).map_err(|_| TrialError::NoReply)? {
-            Some(error) if !error.contains(&self.address.to_string()) => TrialResult::Rejected(self.message(&error)),
+        let result = match replies.recv_timeout(REPLY_TIMEOUT).map_err(|_| NoReply)? {
+            Some(error) if !error.contains(&self.address.to_string()) => TrialResult::Rejected(message(&error)),
             Some(_) | None => {
                 self.accepted_routes.extend(routes);
                 TrialResult::Accepted
@@ -183,16 +170,16 @@ impl Trials {
         self.results.insert(identity, result.clone());
         Ok(result)
     }
+}
 
-    /// The message for users about the `error` of a trial.
-    fn message(&self, error: &str) -> String {
-        let mut cause = error.split_once(&format!("{NAME}: ")).map_or(error, |(_, cause)| cause);
-        // A trial has its private keys inline. If a field breaks a rule, Envoy prints the message and then the rule.
-        if let Some(start) = cause.rfind("Proto constraint validation failed") {
-            cause = cause.get(start..).unwrap_or_default();
-        }
-        with_usual_names(cause.trim_end()).replace(NAME, without_hashes(&self.target.name))
+/// The message for users about the `error` of a trial.
+fn message(error: &str) -> String {
+    let mut cause = error.split_once(&format!("{NAME}: ")).map_or(error, |(_, cause)| cause);
+    // A trial has its private keys inline. If a field breaks a rule, Envoy prints the message and then the rule.
+    if let Some(start) = cause.rfind("Proto constraint validation failed") {
+        cause = cause.get(start..).unwrap_or_default();
     }
+    with_usual_names(cause.trim_end()).into_owned()
 }
 
 /// The resource for a listener or cluster without a name.
@@ -200,26 +187,4 @@ fn named(mut body: Vec<u8>) -> Resource {
     const NAME_FIELD: u32 = 1;
     put_field(&mut body, NAME_FIELD, NAME.as_bytes());
     Resource::new(NAME, body)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::fake_envoy::table;
-
-    #[test]
-    fn secret_without_a_trial_is_accepted_only_if_the_proxy_would_not_get_it() {
-        let target = TrialTarget {
-            ir_key: "key".into(),
-            node: "proxy".into(),
-            kind: ResourceType::Secret,
-            name: "token".into(),
-        };
-        let used = table(&["secret token 1", "route r token"]);
-        let mut trials = Trials::new(Ledger::new(), target, &used);
-        assert_eq!(trials.judge(&used), Err(TrialError::NoTrial));
-        for unsent in [table(&["secret token 1", "route r 1"]), table(&["route r 1"])] {
-            assert_eq!(trials.judge(&unsent), Ok(TrialResult::Accepted));
-        }
-    }
 }

@@ -6,7 +6,7 @@ use gateway_xds::table::{Resource, ResourceType};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The name of every trial listener and trial cluster.
-pub(super) const NAME: &str = "envoy-gateway-trial";
+pub(crate) const NAME: &str = "envoy-gateway-trial";
 
 /// One listener or cluster that is sent for a trial.
 pub(super) struct TrialConfig {

@@ -1,7 +1,8 @@
 //! Puts secrets into the TLS settings of a trial. Envoy validates TLS settings only once it has their secrets.
 
-use envoy_types::pb::envoy::config::core::v3::TransportSocket;
+use envoy_types::pb::envoy::config::core::v3::data_source::Specifier;
 use envoy_types::pb::envoy::config::core::v3::transport_socket::ConfigType;
+use envoy_types::pb::envoy::config::core::v3::{DataSource, TransportSocket};
 use envoy_types::pb::envoy::extensions::transport_sockets::proxy_protocol::v3::ProxyProtocolUpstreamTransport;
 use envoy_types::pb::envoy::extensions::transport_sockets::quic::v3::{QuicDownstreamTransport, QuicUpstreamTransport};
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::common_tls_context::ValidationContextType;
@@ -11,7 +12,7 @@ use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{
 };
 use envoy_types::pb::google::protobuf::Any;
 use gateway_xds::message::encode::pack;
-use gateway_xds::table::{ResourceType, XdsResources};
+use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use prost::{Message, Name};
 
 /// Replaces the references of `socket` to the secrets of `table` with their content.
@@ -40,6 +41,47 @@ pub(super) fn inline(socket: &mut TransportSocket, table: &XdsResources) {
             inline(inner, table);
         }
     });
+}
+
+/// Default TLS settings for a listener with `secret`, if that is a certificate.
+pub(super) fn serving(secret: &Resource) -> Option<TransportSocket> {
+    let secret::Type::TlsCertificate(certificate) = decode(secret)? else {
+        return None;
+    };
+    let common = CommonTlsContext {
+        tls_certificates: vec![certificate],
+        ..CommonTlsContext::default()
+    };
+    Some(tls_socket(pack(&DownstreamTlsContext {
+        common_tls_context: Some(common),
+        ..DownstreamTlsContext::default()
+    })))
+}
+
+/// Default TLS settings for a cluster that trusts the CA certificates in `pem`.
+pub(super) fn trusting(pem: &str) -> TransportSocket {
+    let validation = CertificateValidationContext {
+        trusted_ca: Some(DataSource {
+            specifier: Some(Specifier::InlineBytes(pem.as_bytes().to_vec())),
+            ..DataSource::default()
+        }),
+        ..CertificateValidationContext::default()
+    };
+    let common = CommonTlsContext {
+        validation_context_type: Some(ValidationContextType::ValidationContext(validation)),
+        ..CommonTlsContext::default()
+    };
+    tls_socket(pack(&UpstreamTlsContext {
+        common_tls_context: Some(common),
+        ..UpstreamTlsContext::default()
+    }))
+}
+
+fn tls_socket(config: Any) -> TransportSocket {
+    TransportSocket {
+        name: "envoy.transport_sockets.tls".to_owned(),
+        config_type: Some(ConfigType::TypedConfig(config)),
+    }
 }
 
 /// Applies `change` to `config`, if that is an `M`.
@@ -97,7 +139,10 @@ fn validation(reference: &SdsSecretConfig, table: &XdsResources) -> Option<Certi
 }
 
 fn content(reference: &SdsSecretConfig, table: &XdsResources) -> Option<secret::Type> {
-    let resource = table.of(ResourceType::Secret).get(&reference.name)?;
+    decode(table.of(ResourceType::Secret).get(&reference.name)?)
+}
+
+fn decode(secret: &Resource) -> Option<secret::Type> {
     // The agent encoded it, so it decodes.
-    Secret::decode(resource.body.as_ref()).ok()?.r#type
+    Secret::decode(secret.body.as_ref()).ok()?.r#type
 }

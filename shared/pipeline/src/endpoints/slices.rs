@@ -80,9 +80,17 @@ impl FollowedSlices {
         fits
     }
 
-    /// Follows no further slices of `owner`.
+    /// Follows no further slices of `owner` until [`Self::resume`].
     pub fn stop(&mut self, owner: &SliceOwner) {
         self.stopped.insert(owner.clone());
+    }
+
+    /// Follows the stopped owners again whose edit the `later` translation has. Returns those whose slices it took from that.
+    pub fn resume(&mut self, later: &Self, config: &Config) -> BTreeSet<SliceOwner> {
+        let mut resumed: BTreeSet<SliceOwner> = self.stopped.difference(&later.stopped).cloned().collect();
+        self.stopped.retain(|owner| !resumed.contains(owner));
+        resumed.retain(|owner| self.follow(owner, &later.followed, config));
+        resumed
     }
 
     /// Changes to a translation of `translated`, which has the objects of `namespaces` from the `earlier` one.

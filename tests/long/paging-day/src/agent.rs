@@ -137,7 +137,6 @@ impl SimulatedAgent {
             loaded: Arc::new(LoadedObjects::default()),
             at: started,
             trace: Trace::default(),
-            verdicts: 0,
         };
         let (_sender, latest) = watch::channel(Some(Arc::new(published)));
         let mut journal = Journal::default();

@@ -133,6 +133,9 @@ impl EndpointFollower {
         self.published.retain(|earlier| !earlier.fleets.is_empty());
 
         let slices = std::mem::take(&mut self.running);
+        for earlier in &mut self.published {
+            earlier.unpublished.extend(earlier.slices.resume(&slices, &self.config));
+        }
         let owners = slices.owners_ahead();
         let mut fleets = BTreeMap::new();
         for key in outcome.snapshots.keys() {
@@ -191,7 +194,7 @@ impl EndpointFollower {
     }
 
     /// Publishes the served snapshots again, with the endpoints that have changed.
-    fn publish_endpoints(&mut self, snapshots: &SnapshotCache, metrics: &XdsMetrics) {
+    pub(super) fn publish_endpoints(&mut self, snapshots: &SnapshotCache, metrics: &XdsMetrics) {
         for translation in &mut self.published {
             let owners = std::mem::take(&mut translation.unpublished);
             for (key, tables) in &mut translation.fleets {

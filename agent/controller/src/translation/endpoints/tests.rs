@@ -6,6 +6,7 @@ use std::time::SystemTime;
 use gateway_agent_provider::{LoadedObjects, Origin};
 use gateway_agent_support::program::test_waiting::completed;
 use gateway_agent_xds::cache::{Snapshot, SnapshotCache};
+use gateway_agent_xds::ledger::Ledger;
 use gateway_api::config::Config;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_pipeline as pipeline;
@@ -16,9 +17,10 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::translation::observer::{TranslatedObjects, TranslationObserver};
-use crate::translation::quarantine_store::QuarantineChannels;
+use crate::translation::quarantine::Quarantine;
+use crate::translation::quarantine::store::QuarantineChannels;
 use crate::translation::tests::test_outputs;
-use crate::translation::{ExternalChannels, LatestTranslation, QuarantineInputs, TranslationOutputs, run};
+use crate::translation::{ExternalChannels, LatestTranslation, TranslationOutputs, run};
 
 const FLEET: &str = "shop/edge";
 
@@ -125,13 +127,11 @@ impl GatedLoop {
             servers: fixed(),
             older_proxies: fixed(),
         };
-        let quarantine = QuarantineInputs {
-            verdicts: mpsc::channel(1).1,
-            remembered: QuarantineChannels {
-                known: fixed(),
-                held: watch::Sender::default(),
-            },
+        let store = QuarantineChannels {
+            known: fixed(),
+            held: watch::Sender::default(),
         };
+        let quarantine = Quarantine::new(store, Ledger::new(), outputs.cache.clone());
         tokio::spawn(run(
             started.objects.subscribe(),
             external,
@@ -242,8 +242,8 @@ async fn fleet_that_keeps_its_snapshot_gets_new_endpoints() {
     assert!(has_address(&*agent.release().await, "cart", "10.0.0.2"));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn endpoints_from_an_edit_of_several_kinds_in_files_wait_for_that_edit() {
+/// The output of a provider that reads files.
+fn from_files() -> LoadedObjects {
     let origin = Origin {
         file: "test.yaml".into(),
         line: 1,
@@ -253,7 +253,25 @@ async fn endpoints_from_an_edit_of_several_kinds_in_files_wait_for_that_edit() {
     of_files
         .origins
         .insert(("GatewayClass", ObjectKey::cluster("eg")), origin);
-    let mut agent = GatedLoop::start(of_files).await;
+    of_files
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn fleet_that_keeps_its_snapshot_gets_the_endpoints_of_an_edit_of_several_kinds_after_its_translation() {
+    let mut agent = GatedLoop::start(from_files()).await;
+    agent.apply(&[&gateway("mistyped"), &slice("cart", "10.0.0.2")]);
+    agent.wait_until_blocked().await;
+    assert!(has_address(&agent.snapshots.get(FLEET).unwrap(), "cart", "10.0.0.1"));
+    agent.release().await;
+    agent.wait_for_address("cart", "10.0.0.2").await;
+
+    agent.apply(&[&slice("cart", "10.0.0.3")]);
+    agent.wait_for_address("cart", "10.0.0.3").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn endpoints_from_an_edit_of_several_kinds_in_files_wait_for_that_edit() {
+    let mut agent = GatedLoop::start(from_files()).await;
     agent.apply(&[&route("late", "cart"), &slice("cart", "10.0.0.2")]);
     agent.wait_until_blocked().await;
 

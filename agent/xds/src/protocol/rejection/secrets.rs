@@ -21,12 +21,8 @@ impl ProxyState {
     pub(in crate::protocol) fn retry_after_ack(&mut self, kind: ResourceType, accepted: &[SentChange]) {
         let Some(snapshot) = &self.snapshot else { return };
         match kind {
-            ResourceType::Listener | ResourceType::Cluster => {
-                if let Some(secrets) = self.types.get_mut(&ResourceType::Secret) {
-                    secrets.retry_rejected(|_| true);
-                }
-            }
-            ResourceType::Secret => {
+            ResourceType::Listener | ResourceType::Cluster => {}
+            ResourceType::Secret if !accepted.is_empty() => {
                 for user_kind in [ResourceType::Listener, ResourceType::Cluster] {
                     let Some(users) = self.types.get_mut(&user_kind) else {
                         continue;
@@ -37,7 +33,10 @@ impl ProxyState {
                     });
                 }
             }
-            ResourceType::Endpoints | ResourceType::Route | ResourceType::Runtime => {}
+            ResourceType::Secret | ResourceType::Endpoints | ResourceType::Route | ResourceType::Runtime => return,
+        }
+        if let Some(secrets) = self.types.get_mut(&ResourceType::Secret) {
+            secrets.retry_rejected_secrets();
         }
     }
 
@@ -51,6 +50,12 @@ impl ProxyState {
 }
 
 impl TypeState {
+    /// Call it when TLS settings or another secret have changed or are gone. A valid secret is rejected as long as it
+    /// shares a filter chain with an invalid one, even a chain that drains.
+    pub(in crate::protocol) fn retry_rejected_secrets(&mut self) {
+        self.retry_rejected(|_| true);
+    }
+
     fn retry_rejected(&mut self, is_concerned: impl Fn(&str) -> bool) {
         for (name, rejected) in &mut self.rejected {
             if is_concerned(name) {

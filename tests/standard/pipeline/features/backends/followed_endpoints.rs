@@ -9,6 +9,8 @@ use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
 use gateway_pipeline_tests::pipeline::Pipeline;
 use gateway_pipeline_tests::proxy_config::ProxyConfig;
 use gateway_xds::table::ResourceType;
+use proptest::prelude::*;
+use proptest::sample::select;
 
 const FLEET: &str = "infra/edge";
 const CLUSTER: &str = "httproute/shop/web/rule/0";
@@ -121,14 +123,14 @@ fn follow(served: &PipelineOutput, newer: &PipelineOutput) -> ServedTables {
     tables
 }
 
-#[test]
-fn followed_endpoints_equal_those_of_their_translation_in_every_kind_of_cluster() {
+/// Documents for each kind of cluster with the endpoints of `cart`.
+fn cluster_kinds() -> Vec<Vec<String>> {
     let to_backend = "backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: it}, {name: stock, port: 80}]";
     let standby = "type: KubernetesService, kubernetesService: {name: cart, port: 80}, fallback: true,
   tls: {insecureSkipVerify: true}";
     let mirror = "{type: RequestMirror, requestMirror: {backendRef: {name: cart, port: 80}}}";
     let health_check = "healthCheck: {active: {type: HTTP, http: {path: /up}, overrides: {port: 9000}}}";
-    let cases = [
+    vec![
         with_rule(TO_CART),
         with_rule("backendRefs: [{name: stock, port: 80, weight: 9}, {name: cart, port: 80, weight: 3}]"),
         with_rule("backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: cart, port: 80}]"),
@@ -149,8 +151,12 @@ fn followed_endpoints_equal_those_of_their_translation_in_every_kind_of_cluster(
         with_proxy("mergeBackends: {}"),
         // With any bootstrap of the user's, proxies get the metadata.
         with_proxy("bootstrap: {type: Merge, value: 'stats_flush_interval: 7s'}"),
-    ];
-    for documents in cases {
+    ]
+}
+
+#[test]
+fn followed_endpoints_equal_those_of_their_translation_in_every_kind_of_cluster() {
+    for documents in cluster_kinds() {
         let served = translate(&documents, &cart(OLD_PODS));
         let newer = translate(&documents, &cart(NEW_PODS));
         let expected = &newer.snapshots[FLEET];
@@ -162,6 +168,56 @@ fn followed_endpoints_equal_those_of_their_translation_in_every_kind_of_cluster(
         let tables = follow(&served, &newer);
         assert!(tables.table().has_versions_of(&expected.table), "{documents:#?}");
         assert!(tables.wire().has_versions_of(&expected.wire), "{documents:#?}");
+    }
+}
+
+/// Pods in any state, of which some have one address. Zones of unknown weight and the last pod have their own tests, so
+/// both zones have a ready pod.
+fn pods() -> impl Strategy<Value = String> {
+    let conditions = select(
+        &[
+            "{}",
+            "{ready: false}",
+            "{ready: false, serving: true, terminating: true}",
+            "{ready: false, serving: false, terminating: true}",
+        ][..],
+    );
+    let pod = (3..8_u8, select(&["a", "b"][..]), conditions);
+    prop::collection::vec(pod, 0..6).prop_flat_map(|pods| {
+        let mut all = vec![OLD_PODS.to_owned()];
+        for (host, zone, conditions) in pods {
+            all.push(format!(
+                "{{addresses: [10.0.0.{host}], zone: {zone}, conditions: {conditions}}}"
+            ));
+        }
+        Just(all).prop_shuffle().prop_map(|all| all.join(", "))
+    })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
+    #[test]
+    fn followed_endpoints_equal_translated_ones_after_each_of_any_changes(
+        documents in select(cluster_kinds()),
+        first in pods(),
+        later in prop::collection::vec(pods(), 1..=3),
+    ) {
+        let served = translate(&documents, &cart(&first));
+        let mut slices = FollowedSlices::new(&served.resources);
+        let mut tables = ServedTables::new(&served, FLEET, None).unwrap();
+        let mut previous = served.resources.clone();
+        for pods in later {
+            let newer = translate(&documents, &cart(&pods));
+            let owners = changed_owners(&previous, &newer.resources);
+            for owner in &owners {
+                prop_assert!(slices.follow(owner, &newer.resources, &served.config));
+            }
+            tables.follow(&owners, &slices, &served.config);
+            prop_assert!(tables.table().has_versions_of(&newer.snapshots[FLEET].table));
+            prop_assert!(tables.wire().has_versions_of(&newer.snapshots[FLEET].wire));
+            previous = newer.resources;
+        }
     }
 }
 

@@ -29,7 +29,7 @@ use tokio::sync::watch;
 use tracing::{debug, warn};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::quarantine::QuarantinedObject;
+use super::entry::{QuarantinedObject, is_setting};
 
 /// The file in the state directory.
 const FILE: &str = "refused.json";
@@ -70,9 +70,6 @@ struct QuarantineRecord {
     message: String,
     /// The rejected content of the object.
     spec: Value,
-    /// The hash of what it refers to.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    references: Option<String>,
     /// The object's last accepted version.
     #[serde(skip_serializing_if = "Option::is_none")]
     served_as: Option<Value>,
@@ -159,13 +156,18 @@ async fn sync_config_map(
     let mut events = pin!(watching::follow(maps.clone(), named, Clock::System));
     // This agent's entries, as it last wrote them.
     let mut written_entries = BTreeMap::new();
+    // The ConfigMap's entries, as far as this agent knows.
+    let mut stored_entries = BTreeMap::new();
     let mut must_retry = false;
     let mut has_logged_forbidden = false;
     loop {
         tokio::select! {
             Some(event) = events.next() => {
                 match event {
-                    Ok(Event::Apply(map) | Event::InitApply(map)) => drop(sender.send_replace(read_map(map))),
+                    Ok(Event::Apply(map) | Event::InitApply(map)) => {
+                        stored_entries = map.data.unwrap_or_default();
+                        sender.send_replace(read_entries(&stored_entries));
+                    }
                     Ok(Event::Init | Event::InitDone | Event::Delete(_)) => {}
                     Err(error) if is_forbidden(&error) && !has_logged_forbidden => {
                         warn!(error = error_text(&error), "can't read ConfigMap {REFUSED_CONFIG_MAP}: check the agent's RBAC permissions");
@@ -181,10 +183,15 @@ async fn sync_config_map(
         }
 
         let current_entries = entries(&held.borrow_and_update());
-        let result = write(&maps, &changes(&written_entries, &current_entries)).await;
+        let patch = changes(&written_entries, &current_entries, &stored_entries);
+        let result = write(&maps, &patch).await;
         must_retry = result.is_err();
         match result {
-            Ok(()) => written_entries = current_entries,
+            Ok(()) => {
+                written_entries = current_entries;
+                stored_entries.retain(|name, _| !patch.contains_key(name));
+                stored_entries.extend(patch.into_iter().filter_map(|(name, text)| Some((name, text?))));
+            }
             Err(error) => warn!(
                 error = error_text(&error),
                 "can't share the quarantine with the other agent replicas yet"
@@ -203,10 +210,10 @@ fn is_forbidden(error: &watcher::Error) -> bool {
 }
 
 /// The quarantined objects in the ConfigMap.
-fn read_map(map: ConfigMap) -> Arc<[QuarantinedObject]> {
+fn read_entries(entries: &BTreeMap<String, String>) -> Arc<[QuarantinedObject]> {
     let mut records = Vec::new();
-    for (entry, text) in map.data.unwrap_or_default() {
-        match serde_json::from_str(&text) {
+    for (entry, text) in entries {
+        match serde_json::from_str(text) {
             Ok(record) => records.push(record),
             Err(error) => warn!(entry, %error, "ignoring an invalid entry of ConfigMap {REFUSED_CONFIG_MAP}"),
         }
@@ -220,7 +227,8 @@ fn entries(held: &[QuarantinedObject]) -> BTreeMap<String, String> {
     let mut entries = BTreeMap::new();
     for culprit in held.iter().filter(|culprit| culprit.kind != Secret::ROW) {
         let kind = culprit.kind.names().kind;
-        let name = format!("{kind}.{:016x}", xxh3_64(culprit.key.to_string().as_bytes()));
+        let [object, fleet] = [&culprit.key.to_string(), &*culprit.ir_key].map(|name| xxh3_64(name.as_bytes()));
+        let name = format!("{kind}.{object:016x}.{fleet:016x}");
         // A record has only strings and JSON values, so writing it can't fail.
         if let Ok(text) = serde_json::to_string_pretty(&QuarantineRecord::from_entry(culprit)) {
             entries.insert(name, text);
@@ -229,8 +237,13 @@ fn entries(held: &[QuarantinedObject]) -> BTreeMap<String, String> {
     entries
 }
 
-/// The merge patch from `before` to `now`. It leaves other agents' entries alone.
-fn changes(before: &BTreeMap<String, String>, now: &BTreeMap<String, String>) -> BTreeMap<String, Option<String>> {
+/// The merge patch from `before` to `now`. It leaves other agents' entries alone, and doesn't repeat what is `stored`: an
+/// agent that only follows another one must not undo that one's next change.
+fn changes(
+    before: &BTreeMap<String, String>,
+    now: &BTreeMap<String, String>,
+    stored: &BTreeMap<String, String>,
+) -> BTreeMap<String, Option<String>> {
     let mut patch = BTreeMap::new();
     for name in before.keys() {
         if !now.contains_key(name) {
@@ -242,6 +255,14 @@ fn changes(before: &BTreeMap<String, String>, now: &BTreeMap<String, String>) ->
             patch.insert(name.clone(), Some(text.clone()));
         }
     }
+    // Agents that quarantined an object in all fleets named its entry without the fleet.
+    let without_fleet = patch
+        .keys()
+        .filter_map(|name| Some(name.rsplit_once('.')?.0.to_owned()));
+    for name in without_fleet.collect::<Vec<_>>() {
+        patch.insert(name, None);
+    }
+    patch.retain(|name, text| stored.get(name) != text.as_ref());
     patch
 }
 
@@ -283,7 +304,6 @@ impl QuarantineRecord {
             kind,
             key,
             spec,
-            references,
             last_acked,
             refusal: AdmissionError { path, message },
         } = culprit;
@@ -295,7 +315,6 @@ impl QuarantineRecord {
             field: path.clone(),
             message: message.clone(),
             spec: spec.clone(),
-            references: references.clone(),
             // An object that was decoded from JSON can always be written as JSON.
             served_as: last_acked.as_ref().and_then(|object| object.manifest().ok()),
         }
@@ -311,7 +330,6 @@ impl QuarantineRecord {
             field,
             message,
             spec,
-            references,
             served_as,
         } = self;
         let kind = ObjectKind::named(&kind).ok_or("this agent doesn't know its kind")?;
@@ -325,11 +343,10 @@ impl QuarantineRecord {
             kind,
             key: ObjectKey::new(&namespace, &name),
             spec,
-            references,
             last_acked,
             refusal: AdmissionError { path: field, message },
         };
-        if !culprit.can_be_quarantined() {
+        if is_setting(kind) && culprit.last_acked.is_none() {
             return Err("it has no previous version to serve".to_owned());
         }
         Ok(culprit)
@@ -394,8 +411,7 @@ mod tests {
             ir_key: "infra/edge".into(),
             kind: ObjectKind::EnvoyProxy,
             key: now.key(),
-            spec: super::super::quarantine::spec_of(&now).unwrap(),
-            references: Some("0123456789abcdef".to_owned()),
+            spec: super::super::entry::spec_of(&now),
             last_acked: Some(taken),
             refusal: AdmissionError {
                 path: "spec".to_owned(),
@@ -461,13 +477,40 @@ mod tests {
     }
 
     #[test]
-    fn record_without_a_hash_of_references_is_restored() {
-        let stored = json!({
+    fn record_of_an_earlier_agent_is_restored_with_and_without_its_hash_of_references() {
+        let mut stored = json!({
             "fleet": "infra/edge", "kind": "SecurityPolicy", "namespace": "shop", "name": "login",
             "field": "", "message": "rejected by Envoy: no", "spec": {"spec": {}},
         });
-        let record: QuarantineRecord = serde_json::from_value(stored).unwrap();
-        assert_eq!(record.into_entry().unwrap().references, None);
+        let entry = |stored: &Value| QuarantineRecord::deserialize(stored).unwrap().into_entry().unwrap();
+        let without_hash = entry(&stored);
+        assert_eq!(without_hash.key, ObjectKey::new("shop", "login"));
+        stored["references"] = json!("0123456789abcdef");
+        assert_eq!(entry(&stored), without_hash);
+    }
+
+    #[test]
+    fn entry_of_an_earlier_agent_is_renamed_and_one_that_is_stored_is_not_written_again() {
+        let none = BTreeMap::new();
+        let held = entries(&[proxy_entry("a")]);
+        let (name, text) = held.first_key_value().unwrap();
+        let earlier_name = format!("EnvoyProxy.{:016x}", xxh3_64(b"infra/a"));
+        let stored = BTreeMap::from([(earlier_name.clone(), text.clone())]);
+        assert_eq!(
+            changes(&none, &held, &stored),
+            BTreeMap::from([(earlier_name, None), (name.clone(), Some(text.clone()))])
+        );
+        assert_eq!(changes(&none, &held, &held), BTreeMap::new());
+        assert_eq!(changes(&held, &none, &none), BTreeMap::new());
+    }
+
+    #[test]
+    fn object_has_one_entry_for_each_fleet_that_rejects_it() {
+        let at_staging = QuarantinedObject {
+            ir_key: "infra/staging".into(),
+            ..proxy_entry("a")
+        };
+        assert_eq!(entries(&[proxy_entry("a"), at_staging]).len(), 2);
     }
 
     #[test]

@@ -1,0 +1,347 @@
+//! Decides when a fleet has a search: at once after a NACK, and after a pause when it has a quarantine and the objects
+//! have changed. A fleet has one search at a time.
+
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use gateway_agent_provider::LoadedObjects;
+use gateway_agent_support::program::waiting::sleep_until;
+use gateway_agent_xds::ledger::{Ledger, RoutingVersion};
+use gateway_agent_xds::trial::Trials;
+use gateway_pipeline::PipelineOutput;
+use gateway_xds::table::{ResourceType, XdsResources};
+use tokio::task::JoinSet;
+use tracing::{error, warn};
+
+use super::entry::QuarantinedObject;
+use super::history::History;
+use super::search::{Cause, Search, Verdict};
+use super::selections::{NoResult, resource_id};
+use crate::translation::shared_cache::SharedCache;
+
+/// How long a fleet has no search after a proxy didn't reply, or while none is connected.
+const NO_REPLY_PAUSE: Duration = Duration::from_secs(1);
+
+/// The pause after a repeated search is this many times as long as that search, and at least [`MIN_RETRY_PAUSE`].
+const RETRY_PAUSE_FACTOR: u32 = 4;
+const MIN_RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+/// The searches of all fleets.
+#[derive(Debug)]
+pub(super) struct Searches {
+    ledger: Ledger,
+    cache: SharedCache,
+    /// `None` until a translation has followed all changes of the quarantine.
+    latest: Option<Published>,
+    fleets: BTreeMap<Arc<str>, FleetState>,
+    running: JoinSet<EndedSearch>,
+}
+
+/// A translation, its objects as they are written, and its quarantine.
+#[derive(Debug)]
+struct Published {
+    outcome: Arc<PipelineOutput>,
+    loaded: Arc<LoadedObjects>,
+    entries: Arc<[QuarantinedObject]>,
+}
+
+#[derive(Debug, Default)]
+struct FleetState {
+    history: History,
+    is_searching: bool,
+    /// The proxy of the last search. Others may have another build of Envoy, which accepts what this one rejects.
+    node: Option<Arc<str>>,
+    /// The proxy that last failed to reply, and the end of the pause after that.
+    silent: Option<(Arc<str>, Instant)>,
+    /// The NACKs for which the last search found no object.
+    fruitless: Nacks,
+    is_retry_due: bool,
+    retry_pause_end: Option<Instant>,
+    /// The fingerprint of the last repeated search.
+    retried: Option<u64>,
+}
+
+/// The resources that a proxy rejects, by their usual names. Each has the rejected version, and the versions in the latest
+/// translation.
+type Nacks = BTreeMap<(ResourceType, Arc<str>), (String, Vec<String>)>;
+
+struct EndedSearch {
+    ir_key: Arc<str>,
+    /// What it searched for; empty for a repeated search.
+    nacks: Nacks,
+    took: Duration,
+    result: Result<(Verdict, u64), NoResult>,
+}
+
+impl Searches {
+    pub(super) fn new(ledger: Ledger, cache: SharedCache) -> Self {
+        Self {
+            ledger,
+            cache,
+            latest: None,
+            fleets: BTreeMap::new(),
+            running: JoinSet::new(),
+        }
+    }
+
+    /// Begins no search until the next translation is published.
+    pub(super) fn wait_for_translation(&mut self) {
+        self.latest = None;
+    }
+
+    pub(super) fn on_published(
+        &mut self,
+        outcome: &Arc<PipelineOutput>,
+        loaded: &Arc<LoadedObjects>,
+        entries: Arc<[QuarantinedObject]>,
+    ) {
+        self.follow_acks();
+        let earlier = if self.fleets.is_empty() {
+            loaded.earlier.clone()
+        } else {
+            None
+        };
+        let objects = Arc::new(outcome.resources.clone());
+
+        self.fleets
+            .retain(|ir_key, fleet| fleet.is_searching || outcome.snapshots.contains_key(ir_key));
+        for (ir_key, snapshot) in &outcome.snapshots {
+            let fleet = self.fleets.entry(Arc::clone(ir_key)).or_default();
+            fleet.history.accepted = fleet.history.accepted.take().or_else(|| earlier.clone());
+            fleet
+                .fruitless
+                .retain(|id, (_, served)| *served == versions(&snapshot.wire, id));
+            fleet.is_retry_due = false;
+            if snapshot.held_back.is_none() && !outcome.translation.keeps_current_config(ir_key) {
+                fleet.history.push(RoutingVersion::of(&snapshot.wire), &objects);
+            }
+        }
+        for entry in entries.iter() {
+            if let Some(fleet) = self.fleets.get_mut(&entry.ir_key) {
+                fleet.is_retry_due = true;
+            }
+        }
+        self.latest = Some(Published {
+            outcome: Arc::clone(outcome),
+            loaded: Arc::clone(loaded),
+            entries,
+        });
+    }
+
+    fn follow_acks(&mut self) {
+        for (ir_key, version) in self.ledger.take_accepted() {
+            if let Some(fleet) = self.fleets.get_mut(&ir_key) {
+                fleet.history.accept(&version);
+            }
+        }
+    }
+
+    /// Runs the searches that are due, until one has a verdict. They continue if this future is dropped.
+    pub(super) async fn next_verdict(&mut self) -> Verdict {
+        if let Some(verdict) = self.release_from_removed_fleets() {
+            return verdict;
+        }
+        loop {
+            self.follow_acks();
+            let pauses = [self.begin_nack_searches(), self.begin_retries()];
+            tokio::select! {
+                () = self.ledger.nacked() => {}
+                () = sleep_until(pauses.into_iter().flatten().min()) => {}
+                Some(Ok(ended)) = self.running.join_next() => if let Some(verdict) = self.end(ended) {
+                    return verdict;
+                },
+            }
+        }
+    }
+
+    /// The verdict that ends the quarantine of the fleets that no longer exist, if there are any.
+    fn release_from_removed_fleets(&mut self) -> Option<Verdict> {
+        let Published {
+            outcome,
+            loaded,
+            entries,
+        } = self.latest.as_mut()?;
+        let exists = |entry: &QuarantinedObject| {
+            let ir_key = &entry.ir_key;
+            !loaded.complete
+                || outcome.snapshots.contains_key(ir_key)
+                || outcome.translation.keeps_current_config(ir_key)
+        };
+        if entries.iter().all(exists) {
+            return None;
+        }
+        let (kept, removed): (Vec<_>, Vec<_>) = entries.iter().cloned().partition(exists);
+        *entries = kept.into();
+        Some(Verdict {
+            accepted: removed.iter().map(QuarantinedObject::id).collect(),
+            culprits: Vec::new(),
+        })
+    }
+
+    /// Returns when the first pause ends that delays a search.
+    fn begin_nack_searches(&mut self) -> Option<Instant> {
+        let mut pause_ends = Vec::new();
+        for (ir_key, mut proxies) in self.nacks() {
+            let Some(fleet) = self.fleets.get(&ir_key).filter(|fleet| !fleet.is_searching) else {
+                continue;
+            };
+            proxies.retain(|(_, nacks)| {
+                nacks
+                    .iter()
+                    .any(|(id, versions)| fleet.fruitless.get(id) != Some(versions))
+            });
+            if let Some((silent, pause_end)) = &fleet.silent {
+                if Instant::now() < *pause_end {
+                    pause_ends.push(*pause_end);
+                    continue;
+                }
+                proxies.sort_by_key(|(node, _)| node == silent);
+            }
+            if let Some((node, nacks)) = proxies.into_iter().next() {
+                self.begin(&ir_key, node, nacks, Cause::Nack);
+            }
+        }
+        pause_ends.into_iter().min()
+    }
+
+    /// Returns when the first pause ends that delays a search.
+    fn begin_retries(&mut self) -> Option<Instant> {
+        let now = Instant::now();
+        let mut due = Vec::new();
+        let mut pause_ends = Vec::new();
+        for (ir_key, fleet) in &self.fleets {
+            if !fleet.is_retry_due || fleet.is_searching {
+                continue;
+            }
+            let mut proxies = self.ledger.started_proxies(ir_key);
+            let is_silent = |node: &Arc<str>| fleet.silent.as_ref().is_some_and(|(silent, _)| silent == node);
+            proxies.sort_by_key(|node| (is_silent(node), Some(node) != fleet.node.as_ref()));
+            match (fleet.retry_pause_end, proxies.into_iter().next()) {
+                (Some(pause_end), _) if now < pause_end => pause_ends.push(pause_end),
+                (_, Some(node)) => due.push((Arc::clone(ir_key), node, fleet.retried)),
+                (_, None) => pause_ends.push(now + NO_REPLY_PAUSE),
+            }
+        }
+        for (ir_key, node, last) in due {
+            self.begin(&ir_key, node, Nacks::new(), Cause::Retry { last });
+        }
+        pause_ends.into_iter().min()
+    }
+
+    /// By IR key, the proxies that reject something.
+    fn nacks(&self) -> BTreeMap<Arc<str>, Vec<(Arc<str>, Nacks)>> {
+        let mut found: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        // NACKs are rare, so the ledger is only copied if there is one.
+        if self.ledger.rejecting() == 0 {
+            return found;
+        }
+        let Some(latest) = &self.latest else { return found };
+        for proxy in self.ledger.read() {
+            let Some(snapshot) = latest.outcome.snapshots.get(&proxy.node.ir_key) else {
+                continue;
+            };
+            let mut nacks = Nacks::new();
+            for (kind, delivery) in proxy.types {
+                for resource in delivery.rejected.into_iter().flat_map(|nack| nack.resources) {
+                    let id = (kind, resource.name);
+                    let served = versions(&snapshot.wire, &id);
+                    nacks.insert(id, (resource.version, served));
+                }
+            }
+            if !nacks.is_empty() {
+                found.entry(proxy.node.ir_key).or_default().push((proxy.node.id, nacks));
+            }
+        }
+        found
+    }
+
+    fn begin(&mut self, ir_key: &Arc<str>, node: Arc<str>, nacks: Nacks, cause: Cause) {
+        let (Some(latest), Some(fleet)) = (&self.latest, self.fleets.get_mut(ir_key)) else {
+            return;
+        };
+        fleet.is_searching = true;
+        fleet.is_retry_due &= cause == Cause::Nack;
+        fleet.node = Some(Arc::clone(&node));
+
+        let quarantined = latest.entries.iter().filter(|entry| entry.ir_key == *ir_key);
+        let search = Search {
+            ir_key: Arc::clone(ir_key),
+            cause,
+            nacked: nacks.keys().map(|(kind, name)| resource_id(*kind, name)).collect(),
+            outcome: Arc::clone(&latest.outcome),
+            written: Arc::clone(&latest.loaded.resources),
+            quarantined: quarantined.cloned().collect(),
+            accepted: fleet.history.accepted.clone(),
+            cache: self.cache.clone(),
+            node: Arc::clone(&node),
+        };
+        let trials = Trials::new(self.ledger.clone(), Arc::clone(ir_key), node);
+        let ir_key = Arc::clone(ir_key);
+        self.running.spawn_blocking(move || {
+            let started = Instant::now();
+            let result = catch_unwind(AssertUnwindSafe(|| search.run(trials))).unwrap_or_else(|_| {
+                error!(%ir_key, "the search for the cause of a NACK panicked");
+                Err(NoResult::Unexplained)
+            });
+            EndedSearch {
+                ir_key,
+                nacks,
+                took: started.elapsed(),
+                result,
+            }
+        });
+    }
+
+    /// Records how a search ended, and returns its verdict.
+    fn end(&mut self, ended: EndedSearch) -> Option<Verdict> {
+        let EndedSearch {
+            ir_key,
+            nacks,
+            took,
+            result,
+        } = ended;
+        let fleet = self.fleets.get_mut(&ir_key)?;
+        let now = Instant::now();
+        fleet.is_searching = false;
+        fleet.silent = None;
+
+        match result {
+            Err(NoResult::NoReply) => {
+                fleet.silent = fleet.node.clone().map(|node| (node, now + NO_REPLY_PAUSE));
+                fleet.retry_pause_end = Some(now + NO_REPLY_PAUSE);
+                fleet.is_retry_due |= nacks.is_empty();
+                None
+            }
+            result if nacks.is_empty() => {
+                fleet.retry_pause_end = Some(now + took.saturating_mul(RETRY_PAUSE_FACTOR).max(MIN_RETRY_PAUSE));
+                let (verdict, fingerprint) = result.ok()?;
+                fleet.retried = Some(fingerprint);
+                Some(verdict)
+            }
+            Ok((verdict, _)) if !verdict.culprits.is_empty() => {
+                fleet.fruitless.clear();
+                fleet.retried = None;
+                // The proxy gets the translation with this verdict first.
+                fleet.retry_pause_end = fleet.retry_pause_end.max(Some(now + MIN_RETRY_PAUSE));
+                Some(verdict)
+            }
+            Ok(_) | Err(NoResult::Unexplained) => {
+                for ((_, name), (rejected, served)) in &nacks {
+                    if served.contains(rejected) {
+                        warn!(%ir_key, %name, "Envoy rejects this resource, and no object that can be quarantined causes that");
+                    }
+                }
+                fleet.fruitless.extend(nacks);
+                None
+            }
+        }
+    }
+}
+
+/// The versions of a resource in `table`. The TCP and QUIC listeners of a port may have route configurations with one name.
+fn versions(table: &XdsResources, (kind, name): &(ResourceType, Arc<str>)) -> Vec<String> {
+    let namesakes = table.of(*kind).by_usual_name(name);
+    namesakes.map(|resource| resource.version_info()).collect()
+}

@@ -1,0 +1,285 @@
+//! One search: finds the resources that a proxy rejects, tries their certificates and CAs alone, and bisects the rest.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use gateway_agent_xds::trial::{NoReply, TrialResult, Trials};
+use gateway_api::any_object::AnyObject;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_pipeline::PipelineOutput;
+use gateway_resources::Resources;
+use gateway_translate::secrets::ca_bundle;
+use gateway_xds::table::{Resource, ResourceType, XdsResources};
+use gateway_xds::without_hashes;
+use xxhash_rust::xxh3::Xxh3;
+
+use super::bisection::{Bisection, ClosedPart, Culprits};
+use super::candidates::{FleetObjects, objects_in_effect};
+use super::entry::{EntryId, QuarantinedObject, is_setting};
+use super::selections::{NoResult, ResourceId, Selections, Translator, entry, resource_id};
+use crate::translation::shared_cache::SharedCache;
+
+/// How many more rejected resources one bisection explains. A wrong policy on a Gateway can make Envoy reject thousands.
+const MAX_TARGETS: usize = 16;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// The proxy rejects something beyond the quarantine.
+    Nack,
+    /// The objects have changed, so the whole quarantine is decided again, unless the fingerprint is the `last` one.
+    Retry { last: Option<u64> },
+}
+
+/// What a search starts from.
+pub(super) struct Search {
+    pub(super) ir_key: Arc<str>,
+    pub(super) node: Arc<str>,
+    pub(super) cause: Cause,
+    pub(super) nacked: BTreeSet<ResourceId>,
+    /// The latest translation, which may be newer than the rejected one.
+    pub(super) outcome: Arc<PipelineOutput>,
+    /// Its objects as users wrote them.
+    pub(super) written: Arc<Resources>,
+    /// The fleet's quarantine in it.
+    pub(super) quarantined: Vec<QuarantinedObject>,
+    /// The objects whose configuration the proxies last accepted.
+    pub(super) accepted: Option<Arc<Resources>>,
+    pub(super) cache: SharedCache,
+}
+
+/// How a quarantine changes.
+#[derive(Debug, Default)]
+pub(super) struct Verdict {
+    pub(super) accepted: Vec<EntryId>,
+    pub(super) culprits: Vec<QuarantinedObject>,
+}
+
+/// Envoy's message for each certificate or CA that it rejects alone.
+type RejectedAlone = BTreeMap<(ObjectKind, ObjectKey), String>;
+
+impl Search {
+    /// Runs the search on this thread. Also returns a fingerprint of what it tries.
+    pub(super) fn run(&self, mut trials: Trials) -> Result<(Verdict, u64), NoResult> {
+        let translator = Translator {
+            ir_key: &self.ir_key,
+            config: &self.outcome.config,
+            cache: self.cache.copy(),
+        };
+        let mut resources = self.outcome.resources.of_fleet(&self.ir_key);
+        let served = translator.run(resources.clone())?.1.wire.without_slots();
+        let lifted = if self.cause == Cause::Nack {
+            &[]
+        } else {
+            self.quarantined.as_slice()
+        };
+        for object in lifted.iter().filter_map(|entry| entry.find_in(&self.written)) {
+            resources.insert(object);
+        }
+        let (outcome, snapshot) = translator.run(resources.clone())?;
+        let table = snapshot.wire.without_slots();
+
+        let suspects = self.suspects(&served, &table);
+        let fingerprint = self.fingerprint(&suspects);
+        if self.cause
+            == (Cause::Retry {
+                last: Some(fingerprint),
+            })
+        {
+            return Ok((Verdict::default(), fingerprint));
+        }
+        // After a NACK, the proxy may not have seen the other route configurations, which can have the same routes.
+        if self.cause != Cause::Nack {
+            for routes in served.of(ResourceType::Route).iter() {
+                trials.skip_routes_of(routes);
+            }
+        }
+
+        let accepted = self.accepted.as_ref().map(|accepted| accepted.of_fleet(&self.ir_key));
+        let earlier = accepted.clone().and_then(|accepted| translator.run(accepted).ok());
+        let objects = FleetObjects {
+            fleet: outcome
+                .translation
+                .fleets
+                .get(&self.ir_key)
+                .ok_or(NoResult::Unexplained)?,
+            outcome: &outcome,
+            written: &self.written,
+            serving: earlier
+                .map(|(earlier, _)| objects_in_effect(&earlier, &self.ir_key))
+                .unwrap_or_default(),
+            accepted,
+            lifted,
+        };
+        let may_be_tls = suspects
+            .iter()
+            .any(|(kind, _)| matches!(kind, ResourceType::Listener | ResourceType::Secret));
+        let (tls_objects, rejected_alone) = if may_be_tls {
+            try_tls_objects(&objects, &table, &mut trials)?
+        } else {
+            Default::default()
+        };
+        let error_alone = |object: &AnyObject| rejected_alone.get(&(object.row(), object.key()));
+        let mut selections = Selections {
+            candidates: objects.candidates(tls_objects, |object| error_alone(object).is_some()),
+            names: all_resources(&table)
+                .map(|(kind, resource)| resource_id(kind, &resource.name))
+                .collect(),
+            targets: BTreeSet::new(),
+            translator,
+            trials,
+            resources,
+        };
+        // The fleet didn't exist with the previous settings.
+        if selections.snapshot(&[], &Culprits::new()).is_err() {
+            selections
+                .candidates
+                .retain(|candidate| !is_setting(candidate.object.row()));
+        }
+
+        let mut culprits = Culprits::new();
+        for (index, candidate) in selections.candidates.iter().enumerate() {
+            if let Some(error) = error_alone(&candidate.object) {
+                culprits.insert(index, (ClosedPart::Object, error.clone()));
+            }
+        }
+        self.bisect(&mut selections, &served, &mut culprits)?;
+
+        let mut verdict = Verdict::default();
+        for (index, candidate) in selections.candidates.iter().enumerate() {
+            if let Some((part, error)) = culprits.get(&index) {
+                verdict.culprits.push(entry(&self.ir_key, candidate, *part, error));
+            }
+        }
+        let blamed: BTreeSet<EntryId> = verdict.culprits.iter().map(QuarantinedObject::id).collect();
+        verdict.accepted = lifted
+            .iter()
+            .map(QuarantinedObject::id)
+            .filter(|id| !blamed.contains(id))
+            .collect();
+        Ok((verdict, fingerprint))
+    }
+
+    /// The resources of `table` that need a trial: those that the proxy has rejected, or else those that it isn't `served`.
+    fn suspects<'t>(&self, served: &XdsResources, table: &'t XdsResources) -> Vec<(ResourceType, &'t Resource)> {
+        let is_suspect = |(kind, resource): &(ResourceType, &Resource)| match self.cause {
+            Cause::Nack => self.nacked.contains(&resource_id(*kind, &resource.name)),
+            Cause::Retry { last: _ } => served
+                .of(*kind)
+                .get(&resource.name)
+                .is_none_or(|own| own.version != resource.version),
+        };
+        all_resources(table).filter(is_suspect).collect()
+    }
+
+    fn fingerprint(&self, suspects: &[(ResourceType, &Resource)]) -> u64 {
+        let mut hash = Xxh3::new();
+        hash.update(self.node.as_bytes());
+        for (_, resource) in suspects {
+            hash.update(&resource.version.to_le_bytes());
+        }
+        for entry in &self.quarantined {
+            hash.update(entry.key.to_string().as_bytes());
+        }
+        hash.digest()
+    }
+
+    /// Adds the culprits of the rejected resources. After a NACK it ends early, because other changes wait for the verdict.
+    fn bisect(
+        &self,
+        selections: &mut Selections<'_>,
+        served: &XdsResources,
+        culprits: &mut Culprits,
+    ) -> Result<(), NoResult> {
+        let all: Vec<usize> = (0..selections.candidates.len()).collect();
+        let bare = selections.snapshot(&[], culprits)?.wire.without_slots();
+        loop {
+            let table = selections.snapshot(&all, culprits)?.wire.without_slots();
+            let mut targets = Vec::new();
+            for (kind, resource) in self.suspects(served, &table) {
+                let id = resource_id(kind, &resource.name);
+                // No candidate causes what is rejected without them all.
+                if targets.len() < MAX_TARGETS
+                    && !selections.targets.contains(&id)
+                    && selections.trials.judge(kind, resource, &table)? != TrialResult::Accepted
+                    && selections.judge_table(&bare, &BTreeSet::from([id.clone()]))? == TrialResult::Accepted
+                {
+                    targets.push(id);
+                }
+            }
+            if targets.is_empty() {
+                return Ok(());
+            }
+
+            selections.targets.extend(targets);
+            if !(Bisection {
+                judge: selections,
+                culprits,
+            })
+            .run(all.len())?
+            {
+                return Err(NoResult::Unexplained);
+            }
+            if self.cause == Cause::Nack {
+                return Ok(());
+            }
+        }
+    }
+}
+
+fn all_resources(table: &XdsResources) -> impl Iterator<Item = (ResourceType, &Resource)> {
+    let kinds = ResourceType::ALL.into_iter();
+    kinds.flat_map(|kind| table.of(kind).iter().map(move |resource| (kind, &**resource)))
+}
+
+/// The certificates in `table` and the CAs of its Gateways, and those of them that the proxy rejects alone.
+fn try_tls_objects(
+    objects: &FleetObjects<'_>,
+    table: &XdsResources,
+    trials: &mut Trials,
+) -> Result<(Vec<AnyObject>, RejectedAlone), NoReply> {
+    let secrets: Vec<&Resource> = table.of(ResourceType::Secret).iter().map(Arc::as_ref).collect();
+    // The resource of a certificate is named after its Secret.
+    let source = |secret: &Resource| {
+        let (namespace, name) = without_hashes(&secret.name).split_once('/')?;
+        let secret = objects
+            .outcome
+            .resources
+            .secrets()
+            .get(&ObjectKey::new(namespace, name))?;
+        Some(AnyObject::Secret(Arc::clone(secret)))
+    };
+    let mut found: BTreeMap<_, _> = BTreeMap::new();
+    found.extend(
+        secrets
+            .iter()
+            .filter_map(|secret| source(secret))
+            .map(|object| ((object.row(), object.key()), object)),
+    );
+
+    let mut rejected = RejectedAlone::new();
+    for (secret, error) in trials.rejected_certificates(&secrets)? {
+        // A client certificate needn't be fit for a listener.
+        if let Some(object) = source(secret)
+            && trials.judge(ResourceType::Secret, secret, table)? != TrialResult::Accepted
+        {
+            rejected.insert((object.row(), object.key()), error);
+        }
+    }
+
+    for object in objects.gateway_tls_objects() {
+        let is_sent = |pem: &String| {
+            secrets
+                .iter()
+                .any(|secret| String::from_utf8_lossy(&secret.body).contains(pem.trim()))
+        };
+        let Some(pem) = ca_bundle(&object).filter(is_sent) else {
+            continue;
+        };
+        if let TrialResult::Rejected(error) = trials.judge_ca(&pem)? {
+            rejected.entry((object.row(), object.key())).or_insert(error);
+        }
+        found.insert((object.row(), object.key()), object);
+    }
+    Ok((found.into_values().collect(), rejected))
+}

@@ -1,0 +1,208 @@
+//! Translates selections of a fleet's candidates, and lets a proxy judge the rejected resources in each.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use gateway_agent_xds::trial::{NoReply, TrialResult, Trials};
+use gateway_api::any_object::AnyObject;
+use gateway_api::config::Config;
+use gateway_api::extension_server::{HookResponse, HookResponses};
+use gateway_api::kubernetes::metadata::AdmissionError;
+use gateway_api::raw_object::RawKind;
+use gateway_envoy_process::nack_fields;
+use gateway_pipeline::{self as pipeline, PipelineOutput};
+use gateway_resources::Resources;
+use gateway_xds::table::{ResourceType, XdsResources};
+use gateway_xds::without_hashes;
+
+use super::bisection::{Age, ClosedPart, Culprits, SelectionJudge, Standing};
+use super::candidates::Candidate;
+use super::entry::{QuarantinedObject, is_setting, replacement, spec_of};
+
+/// The type and the plain name of a resource.
+pub(super) type ResourceId = (ResourceType, String);
+
+pub(super) fn resource_id(kind: ResourceType, name: &str) -> ResourceId {
+    (kind, without_hashes(name).to_owned())
+}
+
+/// Why a search has no verdict.
+#[derive(Debug)]
+pub(super) enum NoResult {
+    NoReply,
+    /// The proxy rejects a resource whichever objects are closed, or the fleet has no valid snapshot with them.
+    Unexplained,
+}
+
+impl From<NoReply> for NoResult {
+    fn from(_: NoReply) -> Self {
+        Self::NoReply
+    }
+}
+
+/// Translates objects for one fleet, as if no extension server changed anything.
+pub(super) struct Translator<'t> {
+    pub(super) ir_key: &'t Arc<str>,
+    pub(super) config: &'t Config,
+    pub(super) cache: pipeline::Cache,
+}
+
+impl Translator<'_> {
+    /// The translation, and the fleet's snapshot from it.
+    pub(super) fn run(&self, mut resources: Resources) -> Result<(PipelineOutput, pipeline::Snapshot), NoResult> {
+        let unchanged = Arc::new(HookResponse::Given(Vec::new().into()));
+        let mut responses = HookResponses::new();
+        let mut cache = self.cache.clone();
+        loop {
+            resources.set_hook_responses(Arc::new(responses.clone()));
+            let mut outcome = pipeline::run_for_proxies(&resources, self.config, &mut cache);
+            let snapshot = outcome.snapshots.remove(self.ir_key);
+            let snapshot = snapshot.filter(|snapshot| !snapshot.open.is_empty() || snapshot.held_back.is_none());
+            let snapshot = snapshot.ok_or(NoResult::Unexplained)?;
+            if snapshot.open.is_empty() {
+                return Ok((outcome, snapshot));
+            }
+            for request in snapshot.open.iter() {
+                responses.insert(request.id(), Arc::clone(&unchanged));
+            }
+        }
+    }
+}
+
+/// Judges selections of `candidates`.
+pub(super) struct Selections<'s> {
+    pub(super) translator: Translator<'s>,
+    pub(super) trials: Trials,
+    /// The objects with all candidates.
+    pub(super) resources: Resources,
+    /// The resources that those become.
+    pub(super) names: BTreeSet<ResourceId>,
+    pub(super) candidates: Vec<Candidate>,
+    /// The resources that the proxy rejects.
+    pub(super) targets: BTreeSet<ResourceId>,
+}
+
+impl Selections<'_> {
+    /// The fleet's snapshot with only the `selected` candidates, of which `culprits` are closed.
+    pub(super) fn snapshot(&self, selected: &[usize], culprits: &Culprits) -> Result<pipeline::Snapshot, NoResult> {
+        let selected: BTreeSet<&usize> = selected.iter().collect();
+        let mut resources = self.resources.clone();
+        for (index, candidate) in self.candidates.iter().enumerate() {
+            let closed = |part: ClosedPart, error: &str| {
+                let entry = entry(self.translator.ir_key, candidate, part, error);
+                replacement(candidate.object.clone(), entry.last_acked.as_ref(), &entry.refusal)
+            };
+            match (selected.contains(&index), culprits.get(&index)) {
+                (true, None) => {}
+                (true, Some((part, error))) => resources.insert(closed(*part, error)),
+                (false, _) if is_setting(candidate.object.row()) => resources.insert(closed(ClosedPart::Change, "")),
+                // A closed policy would hide the mistakes of the Routes that it covers.
+                (false, _) => resources.remove(&candidate.object),
+            }
+        }
+        Ok(self.translator.run(resources)?.1)
+    }
+
+    /// Whether the proxy would accept the `targets` as they are in `table`. Without some objects they may have other
+    /// names, so resources with new names are tried too.
+    pub(super) fn judge_table(
+        &mut self,
+        table: &XdsResources,
+        targets: &BTreeSet<ResourceId>,
+    ) -> Result<TrialResult, NoReply> {
+        let kinds: BTreeSet<ResourceType> = targets.iter().map(|(kind, _)| *kind).collect();
+        for kind in kinds {
+            for resource in table.of(kind).iter() {
+                let id = resource_id(kind, &resource.name);
+                if (targets.contains(&id) || !self.names.contains(&id))
+                    && let rejected @ TrialResult::Rejected(_) = self.trials.judge(kind, resource, table)?
+                {
+                    return Ok(rejected);
+                }
+            }
+        }
+        Ok(TrialResult::Accepted)
+    }
+}
+
+impl SelectionJudge for Selections<'_> {
+    type Error = NoResult;
+
+    fn standing(&self, candidate: usize) -> Standing {
+        let unknown = Standing {
+            age: Age::Serving,
+            narrowness: 0,
+        };
+        self.candidates
+            .get(candidate)
+            .map_or(unknown, |candidate| candidate.standing)
+    }
+
+    fn ways_to_close(&self, candidate: usize) -> Vec<ClosedPart> {
+        let candidate = self.candidates.get(candidate);
+        candidate.map(Candidate::ways_to_close).unwrap_or_default()
+    }
+
+    fn judge(&mut self, selected: &[usize], culprits: &Culprits) -> Result<TrialResult, NoResult> {
+        let table = self.snapshot(selected, culprits)?.wire.without_slots();
+        Ok(self.judge_table(&table, &self.targets.clone())?)
+    }
+
+    fn has_effect(&mut self, candidate: usize, others: &[usize], culprits: &Culprits) -> Result<bool, NoResult> {
+        let with = self.snapshot(&[others, &[candidate]].concat(), culprits)?;
+        match self.candidates.get(candidate).map(|candidate| &candidate.object) {
+            // Even a patch that doesn't apply changes which clusters are shared.
+            Some(AnyObject::Raw(patch)) if patch.id.kind == RawKind::EnvoyPatchPolicy => Ok(with
+                .patched
+                .iter()
+                .any(|result| result.is_of(&patch.id) && result.fault.is_none())),
+            _ => Ok(!with.table.has_versions_of(&self.snapshot(others, culprits)?.table)),
+        }
+    }
+}
+
+/// The entry that closes `part` of `candidate` in the fleet `ir_key`, because of Envoy's `error`.
+pub(super) fn entry(ir_key: &Arc<str>, candidate: &Candidate, part: ClosedPart, error: &str) -> QuarantinedObject {
+    let Candidate {
+        object,
+        previous,
+        standing: _,
+    } = candidate;
+    let spec = spec_of(object);
+    let path = path_of(part);
+
+    // Envoy's message may show the field. A mark there must close no more and no less.
+    let closes_part = |field: &String| match part {
+        ClosedPart::Rule(rule) => field.starts_with(&path) && !field.starts_with(&path_of(ClosedPart::Matches(rule))),
+        ClosedPart::Matches(_) => field.starts_with(&path),
+        ClosedPart::Change | ClosedPart::Object | ClosedPart::Spec => matches!(object, AnyObject::Raw(_)),
+    };
+    let fields = spec.get("spec").map(|spec| nack_fields::likely(spec, error));
+    let field = fields.into_iter().flatten().find(closes_part);
+
+    QuarantinedObject {
+        ir_key: Arc::clone(ir_key),
+        kind: object.row(),
+        key: object.key(),
+        last_acked: if part == ClosedPart::Change {
+            previous.clone()
+        } else {
+            None
+        },
+        refusal: AdmissionError {
+            path: field.unwrap_or(path),
+            message: format!("rejected by Envoy: {error}"),
+        },
+        spec,
+    }
+}
+
+/// The path of the mark that closes `part`.
+fn path_of(part: ClosedPart) -> String {
+    match part {
+        ClosedPart::Rule(rule) => format!("spec.rules[{rule}]"),
+        ClosedPart::Change | ClosedPart::Object => String::new(),
+        ClosedPart::Matches(rule) => format!("spec.rules[{rule}].matches"),
+        ClosedPart::Spec => "spec".to_owned(),
+    }
+}
