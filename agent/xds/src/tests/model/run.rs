@@ -6,6 +6,8 @@ use super::delivery::reports_all;
 use super::fleet::Version;
 use super::random::Random;
 use super::serving::Fault;
+use super::step::{ALL, Step};
+use super::trials::TRIALS;
 use super::world::World;
 
 /// This many seeds in a row have the same history of versions, and so share their snapshots.
@@ -20,6 +22,8 @@ const MAX_LAG: Duration = Duration::from_secs(90);
 
 pub(super) struct Run {
     random: Random,
+    /// Chooses the trials, which half of the runs have.
+    trials: Option<Random>,
     /// Each is an edit of the one before. A run moves forward, goes back, and skips some.
     history: Vec<Version>,
     position: usize,
@@ -46,6 +50,7 @@ impl Run {
         let first = history[position].corrected();
         Self {
             random,
+            trials: (seed / 4).is_multiple_of(2).then(|| Random::new(seed.rotate_left(32))),
             history,
             position,
             previous: first,
@@ -55,22 +60,27 @@ impl Run {
     }
 
     pub(super) fn take_steps(&mut self, world: &mut World<'_>) -> Result<(), Fault> {
-        world.publish(self.latest)?;
+        world.take(Step::Publish(self.latest))?;
         if self.random.below(8) > 0 {
-            world.run_for(Duration::from_secs(3))?;
+            world.take(Step::RunFor(3_000))?;
         }
         for _ in 0..STEPS {
+            if let Some(trials) = &mut self.trials
+                && trials.below(3) == 0
+            {
+                world.take(Step::SendTrial(trials.pick(&TRIALS)))?;
+            }
             self.step(world)?;
         }
         self.update_replica(world)?;
-        world.run_for(Duration::from_secs(3))
+        world.take(Step::RunFor(3_000))
     }
 
     /// Corrects the last version's mistake and nothing else, so that a lost change stays lost.
     pub(super) fn finish(&self, world: &mut World<'_>) -> Result<(), Fault> {
         if self.latest.mistake.is_some() {
-            world.run_for(Duration::from_secs(20))?;
-            world.publish(self.latest.corrected())?;
+            world.take(Step::RunFor(20_000))?;
+            world.take(Step::Publish(self.latest.corrected()))?;
         }
         world.finish()
     }
@@ -78,33 +88,29 @@ impl Run {
     fn step(&mut self, world: &mut World<'_>) -> Result<(), Fault> {
         match self.random.below(20) {
             0..5 => self.edit(world),
-            5..8 => world.read_responses(self.random.pick(&[1, 1, 2, usize::MAX])),
-            8..10 => world.read_requests(self.random.pick(&[1, 1, 2, usize::MAX])),
+            5..8 => world.take(Step::ReadResponses(self.random.pick(&[1, 1, 2, ALL]))),
+            8..10 => world.take(Step::ReadRequests(self.random.pick(&[1, 1, 2, ALL]))),
             10..13 => {
                 for _ in 0..=self.random.below(5) {
-                    world.read_responses(usize::MAX)?;
+                    world.take(Step::ReadResponses(ALL))?;
                     // The server may respond after each request.
                     for _ in 0..4 {
-                        world.read_requests(1)?;
+                        world.take(Step::ReadRequests(1))?;
                     }
                 }
                 Ok(())
             }
-            13 => world.catch_up(),
-            14 => world.run_for(self.pause()),
+            13 => world.take(Step::CatchUp),
+            14 => world.take(Step::RunFor(self.random.pick(&PAUSES_MS))),
             15..18 => {
                 if world.lag() > MAX_LAG {
-                    world.catch_up()?;
+                    world.take(Step::CatchUp)?;
                 }
-                world.stall(self.pause())
+                world.take(Step::Stall(self.random.pick(&PAUSES_MS)))
             }
             18 => self.reconnect(world),
             _ => self.update_replica(world),
         }
-    }
-
-    fn pause(&mut self) -> Duration {
-        Duration::from_millis(self.random.pick(&PAUSES_MS))
     }
 
     fn edit(&mut self, world: &mut World<'_>) -> Result<(), Fault> {
@@ -117,7 +123,7 @@ impl Run {
             self.latest = self.latest.corrected();
         }
         self.is_replica_current = true;
-        world.publish(self.latest)
+        world.take(Step::Publish(self.latest))
     }
 
     /// Moves the proxy to a replica that is current, is one version behind, or has just started.
@@ -126,10 +132,10 @@ impl Run {
         if !reports_all(&world.proxy) {
             return Ok(());
         }
-        world.reconnect()?;
+        world.take(Step::Reconnect)?;
         self.is_replica_current = false;
         match self.random.below(4) {
-            0 => world.publish(self.previous),
+            0 => world.take(Step::Publish(self.previous)),
             1 => Ok(()),
             _ => self.update_replica(world),
         }
@@ -139,6 +145,6 @@ impl Run {
         if std::mem::replace(&mut self.is_replica_current, true) {
             return Ok(());
         }
-        world.publish(self.latest)
+        world.take(Step::Publish(self.latest))
     }
 }

@@ -14,7 +14,7 @@ use super::serving::Fault;
 use super::world::{Event, Shared, World};
 use crate::fake_envoy::proxy::state::Timing;
 
-const TIMING: Timing = Timing {
+pub(super) const TIMING: Timing = Timing {
     drain: Duration::from_secs(5),
     first_health_check: Duration::from_secs(2),
 };
@@ -83,16 +83,6 @@ fn seeded_runs_keep_the_invariants_after_every_step() {
         }
     });
     assert!(text.is_empty(), "{text}");
-}
-
-/// A listener is removed or changed, and restored while the proxy ends the subscriptions of the drained one.
-#[test]
-fn restored_listener_has_its_routes_and_secrets_in_a_proxy_that_lags() {
-    for seed in [45_155, 75_802, 58_491, 49_691, 20_011, 18_211, 42_803] {
-        let failures = run_seeds(&[seed]);
-        let reports: Vec<_> = failures.into_values().filter_map(|failures| failures.report).collect();
-        assert!(reports.is_empty(), "{}", reports.concat());
-    }
 }
 
 /// Runs `steps` with a proxy that serves the version `first`.

@@ -11,6 +11,7 @@ use crate::protocol::delta;
 use crate::protocol::framing::ResponseChunks;
 use crate::protocol::push::Push;
 use crate::protocol::stream::{StreamOptions, XdsStream, XdsVariant};
+use crate::trial::queue::TrialQueue;
 
 /// The length of the prefix of a gRPC message.
 const PREFIX_BYTES: usize = 5;
@@ -27,8 +28,15 @@ pub(super) fn new_stream(drain_time: Duration) -> XdsStream {
     stream
 }
 
-pub(super) fn on_request(stream: &mut XdsStream, request: &DeltaDiscoveryRequest, now: Instant) {
+pub(super) fn on_request(
+    stream: &mut XdsStream,
+    trials: &mut TrialQueue,
+    request: &DeltaDiscoveryRequest,
+    now: Instant,
+) {
     if let Some(kind) = ResourceType::from_type_url(&request.type_url) {
+        let error = request.error_detail.as_ref().map(|status| status.message.as_str());
+        trials.on_reply(&request.response_nonce, error);
         stream.on_preload_reply(&request.response_nonce);
         delta::on_request(stream, kind, request, now);
     } else {
@@ -36,16 +44,22 @@ pub(super) fn on_request(stream: &mut XdsStream, request: &DeltaDiscoveryRequest
     }
 }
 
-pub(super) fn next_response(stream: &mut XdsStream, now: Instant) -> Option<DeltaDiscoveryResponse> {
+pub(super) fn next_response(
+    stream: &mut XdsStream,
+    trials: &mut TrialQueue,
+    now: Instant,
+) -> Option<DeltaDiscoveryResponse> {
     if let Some(response) = stream.next_slot_response() {
         return Some(response);
     }
     if let Some(push) = stream.delay_start(now).or_else(|| stream.poll(now)) {
         return Some(as_received(push));
     }
-    stream
-        .next_slot_response()
-        .or_else(|| stream.poll_preload(now).map(as_received))
+    if let Some(response) = stream.next_slot_response() {
+        return Some(response);
+    }
+    let preload = stream.poll_preload(now);
+    preload.or_else(|| trials.poll(stream)).map(as_received)
 }
 
 fn as_received(push: Push) -> DeltaDiscoveryResponse {

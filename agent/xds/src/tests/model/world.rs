@@ -11,6 +11,8 @@ use super::delivery::{check_agreement, check_end, check_waits};
 use super::fleet::{Fleet, Version};
 use super::server;
 use super::serving::{Fault, ServingCheck, fault};
+use super::step::Step;
+use super::trials::{SentTrials, Trial};
 use crate::cache::Snapshot;
 use crate::fake_envoy::HOLD_LIMIT;
 use crate::fake_envoy::proxy::resource::{Kind, Library};
@@ -41,7 +43,9 @@ pub(super) struct World<'s> {
     shared: &'s mut Shared,
     pub(super) proxy: Proxy,
     pub(super) events: Vec<(Duration, Event)>,
+    pub(super) steps: Vec<Step>,
     stream: XdsStream,
+    trials: SentTrials,
     /// What the stream was last given.
     snapshot: Option<Arc<Snapshot>>,
     requests: VecDeque<DeltaDiscoveryRequest>,
@@ -66,6 +70,8 @@ impl<'s> World<'s> {
             requests: proxy.on_new_stream().into(),
             proxy,
             events: Vec::new(),
+            steps: Vec::new(),
+            trials: SentTrials::default(),
             stream: server::new_stream(timing.drain),
             snapshot: None,
             responses: VecDeque::new(),
@@ -78,6 +84,20 @@ impl<'s> World<'s> {
         }
     }
 
+    pub(super) fn take(&mut self, step: Step) -> Result<(), Fault> {
+        self.steps.push(step);
+        match step {
+            Step::Publish(version) => self.publish(version),
+            Step::SendTrial(trial) => self.send_trial(trial),
+            Step::ReadResponses(count) => self.read_responses(count),
+            Step::ReadRequests(count) => self.read_requests(count),
+            Step::CatchUp => self.catch_up(),
+            Step::RunFor(time) => self.run_for(Duration::from_millis(time)),
+            Step::Stall(time) => self.stall(Duration::from_millis(time)),
+            Step::Reconnect => self.reconnect(),
+        }
+    }
+
     pub(super) fn publish(&mut self, version: Version) -> Result<(), Fault> {
         self.record(Event::Published(version))?;
         let snapshot = self.shared.fleet.snapshot(version, self.has_slots);
@@ -86,9 +106,18 @@ impl<'s> World<'s> {
         self.poll_server()
     }
 
+    /// A search sends trials only to a proxy that has started.
+    pub(super) fn send_trial(&mut self, trial: Trial) -> Result<(), Fault> {
+        if self.proxy.is_serving() {
+            self.trials.push(trial);
+        }
+        self.poll_server()
+    }
+
     /// Loses the messages on their way, and connects to a replica that has no snapshot yet.
     pub(super) fn reconnect(&mut self) -> Result<(), Fault> {
         self.stream = server::new_stream(self.timing.drain);
+        self.trials = SentTrials::default();
         self.snapshot = None;
         self.responses.clear();
         self.requests = self.proxy.on_new_stream().into();
@@ -104,7 +133,7 @@ impl<'s> World<'s> {
             let Some(request) = self.requests.pop_front() else {
                 break;
             };
-            server::on_request(&mut self.stream, &request, self.now);
+            server::on_request(&mut self.stream, &mut self.trials.queue, &request, self.now);
             self.record(Event::Request(Box::new(request)))?;
         }
         self.poll_server()
@@ -170,6 +199,7 @@ impl<'s> World<'s> {
         if self.stream.next_deadline().is_some() {
             return fault("the stream never comes to rest", String::new());
         }
+        self.trials.check_end()?;
         check_end(&self.stream, &self.proxy, &self.snapshot.as_ref().unwrap().table)
     }
 
@@ -194,7 +224,7 @@ impl<'s> World<'s> {
     }
 
     fn poll_server(&mut self) -> Result<(), Fault> {
-        while let Some(response) = server::next_response(&mut self.stream, self.now) {
+        while let Some(response) = server::next_response(&mut self.stream, &mut self.trials.queue, self.now) {
             self.responses.push_back((self.now, response));
             if self.responses.len() > MAX_EVENTS {
                 return fault("the server never stops sending", String::new());
@@ -223,9 +253,9 @@ impl<'s> World<'s> {
         Ok(())
     }
 
-    /// The events so far, one on each line.
+    /// The steps, and the events so far, one on each line.
     pub(super) fn transcript(&self) -> String {
-        let mut text = format!("{:?}, slots: {}\n", self.timing, self.has_slots);
+        let mut text = format!("{:?}, slots: {}\n{:?}\n", self.timing, self.has_slots, self.steps);
         for (time, event) in self.events.iter().take(1_000) {
             writeln!(text, "{:6.1} {}", time.as_secs_f64(), describe(event)).unwrap();
         }

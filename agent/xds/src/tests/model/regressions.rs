@@ -1,0 +1,142 @@
+//! The steps of runs that once broke an invariant. In each, a listener or cluster is removed or changed, and restored while
+//! the proxy ends the subscriptions of the drained one.
+
+use super::fleet::{Mistake, Version};
+use super::seeds::TIMING;
+use super::step::ALL;
+use super::step::Step::{self, CatchUp, Publish, ReadRequests, ReadResponses, Reconnect, RunFor, Stall};
+use super::world::{Shared, World};
+
+/// Runs `steps` with and without filter slots.
+fn check(steps: &[Step]) {
+    let mut shared = Shared::default();
+    for has_slots in [false, true] {
+        let mut world = World::new(&mut shared, TIMING, has_slots);
+        for step in steps {
+            let result = world.take(*step);
+            assert!(result.is_ok(), "{result:?}\n{}", world.transcript());
+        }
+        let result = world.finish();
+        assert!(result.is_ok(), "{result:?}\n{}", world.transcript());
+    }
+}
+
+/// The version with this backend, scripts, authorizer, settings and certificate.
+fn version([backend, scripts, authorizer, settings, certificate]: [usize; 5]) -> Version {
+    Version {
+        backend,
+        scripts,
+        authorizer,
+        settings,
+        certificate,
+        ..Version::default()
+    }
+}
+
+fn with_mistake(numbers: [usize; 5], mistake: Mistake) -> Version {
+    Version {
+        mistake: Some(mistake),
+        ..version(numbers)
+    }
+}
+
+#[test]
+fn restored_listener_with_undecodable_routes_gets_them_after_a_stall() {
+    check(&[
+        Publish(version([2, 5, 0, 1, 2])),
+        RunFor(16000),
+        Publish(version([0, 5, 0, 1, 0])),
+        Publish(with_mistake([2, 5, 0, 1, 2], Mistake::UndecodableRoutes)),
+        ReadResponses(2),
+        Stall(9000),
+        Publish(version([2, 5, 0, 1, 2])),
+    ]);
+}
+
+#[test]
+fn listener_that_returns_with_undecodable_routes_gets_the_corrected_ones() {
+    check(&[
+        Publish(version([0, 0, 1, 0, 1])),
+        RunFor(3000),
+        Publish(with_mistake([0, 1, 1, 0, 0], Mistake::UndecodableRoutes)),
+        ReadResponses(ALL),
+        Stall(9000),
+        Publish(with_mistake([0, 0, 1, 0, 1], Mistake::UndecodableRoutes)),
+        Publish(version([0, 0, 1, 0, 1])),
+    ]);
+}
+
+#[test]
+fn cluster_that_returns_and_goes_again_keeps_its_ca_in_a_proxy_that_stalls() {
+    check(&[
+        Publish(version([1, 0, 1, 0, 1])),
+        RunFor(3000),
+        Publish(version([2, 0, 1, 0, 2])),
+        ReadResponses(ALL),
+        ReadRequests(1),
+        ReadRequests(1),
+        ReadResponses(ALL),
+        ReadRequests(1),
+        ReadRequests(1),
+        ReadRequests(1),
+        ReadResponses(ALL),
+        Publish(version([1, 0, 1, 0, 1])),
+        Publish(version([0, 2, 1, 0, 0])),
+        Stall(16000),
+    ]);
+}
+
+#[test]
+fn listener_that_returns_during_its_drain_and_goes_again_keeps_its_secret() {
+    check(&[
+        Publish(version([1, 0, 0, 0, 2])),
+        RunFor(6000),
+        Publish(version([0, 0, 0, 0, 0])),
+        CatchUp,
+        Publish(with_mistake([1, 0, 0, 0, 2], Mistake::UndecodableRoutes)),
+        Stall(6000),
+        Publish(version([1, 5, 0, 0, 0])),
+    ]);
+}
+
+#[test]
+fn listener_that_is_restored_after_a_reconnect_gets_its_routes() {
+    check(&[
+        Publish(version([0, 5, 0, 1, 0])),
+        RunFor(3000),
+        Publish(version([1, 1, 0, 1, 0])),
+        RunFor(2500),
+        Reconnect,
+        Publish(with_mistake([0, 5, 0, 1, 0], Mistake::UndecodableRoutes)),
+        Stall(16000),
+        ReadRequests(1),
+        ReadRequests(1),
+        ReadRequests(1),
+        ReadRequests(1),
+        RunFor(20000),
+        Publish(version([0, 5, 0, 1, 0])),
+    ]);
+}
+
+#[test]
+fn listener_after_a_rejected_one_waits_for_its_routes() {
+    check(&[
+        Publish(version([0, 0, 0, 1, 0])),
+        RunFor(3000),
+        Publish(with_mistake([1, 3, 1, 1, 0], Mistake::UnloadableListener)),
+        ReadResponses(ALL),
+        ReadRequests(1),
+        ReadResponses(ALL),
+        ReadRequests(1),
+        ReadRequests(1),
+        ReadRequests(1),
+        ReadResponses(ALL),
+        ReadRequests(1),
+        ReadRequests(1),
+        ReadRequests(1),
+        ReadResponses(ALL),
+        ReadRequests(1),
+        Publish(with_mistake([1, 3, 1, 1, 0], Mistake::UndecodableRoutes)),
+        Publish(version([1, 3, 1, 1, 0])),
+    ]);
+}
