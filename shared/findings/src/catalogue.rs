@@ -477,7 +477,7 @@ catalogue! {
     DRAINS_CONNECTIONS = 2289, Info, "The change drains a listener's connections",
         Envoy, Lasting, Mistake, of Object, rests on [], means [],
         "Only `diff` and `analyze --against` report this. Envoy replaces the listener, and closes its WebSockets, gRPC \
-         streams and TCP connections after the drain time, also those of other Routes. Short requests don't fail. A change \
+         streams and TCP connections within the drain time, also those of other Routes. Short requests don't fail. A change \
          of the cluster of an external processor with streamed bodies cuts only the streams that it processes.",
         "Apply the change at a time when clients can reconnect, or give the Route a listener of its own.";
     PROXY_SETTING_IGNORED = 2290, Warning, "An invalid setting of an EnvoyProxy is ignored",

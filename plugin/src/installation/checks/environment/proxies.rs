@@ -20,7 +20,7 @@ pub(crate) fn check(forecast: &RolloutForecast) -> Vec<InstallCheck> {
         let fields = first_few(replaced.iter().flat_map(|workload| workload.fields.clone()));
         checks.push(InstallCheck::warning(
             format!("the proxies of {names} will be replaced, because their pods change ({fields})"),
-            "connections that outlast the drain time are closed",
+            "their open connections are closed within the drain time",
         ));
     }
     if !created.is_empty() {
