@@ -7,6 +7,7 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{AdmissionError, ObjectKey};
 use gateway_resources::Resources;
 use serde_json::Value;
+use xxhash_rust::xxh3::xxh3_128;
 
 /// The IR key of the fleet, and the kind and key of the object.
 pub(super) type EntryId = (Arc<str>, ObjectKind, ObjectKey);
@@ -20,7 +21,7 @@ pub struct QuarantinedObject {
     pub kind: ObjectKind,
     /// Its namespace and name.
     pub key: ObjectKey,
-    /// Its content when it was rejected, without metadata and status.
+    /// Its content when it was rejected, as [`spec_of`] gives it.
     pub spec: Value,
     /// The version that is served in its place. Without one, the object is marked as rejected and fails closed.
     pub last_acked: Option<AnyObject>,
@@ -60,12 +61,20 @@ pub(super) const fn is_setting(kind: ObjectKind) -> bool {
     )
 }
 
-/// An object's manifest without `metadata` and `status`.
+/// An object's manifest without `metadata` and `status`, or for a Secret the hash of that.
 pub(super) fn spec_of(object: &AnyObject) -> Value {
     // An object that was decoded from JSON can always be written as JSON.
     let mut manifest = object.manifest().unwrap_or_default();
     if let Some(fields) = manifest.as_object_mut() {
         fields.retain(|name, _| !matches!(name.as_str(), "metadata" | "status"));
     }
-    manifest
+    hashed_if_secret(object.row(), manifest)
+}
+
+/// The readers of a stored quarantine may not be allowed to read Secrets.
+pub(super) fn hashed_if_secret(kind: ObjectKind, spec: Value) -> Value {
+    if kind != ObjectKind::Secret || !spec.is_object() {
+        return spec;
+    }
+    Value::from(format!("{:032x}", xxh3_128(spec.to_string().as_bytes())))
 }

@@ -14,8 +14,7 @@ use gateway_agent_support::program::private_files::replace;
 use gateway_agent_support::program::tasks::Tasks;
 use gateway_agent_support::program::waiting::changed;
 use gateway_api::kinds::ObjectKind;
-use gateway_api::kubernetes::metadata::{AdmissionError, Object as _, ObjectKey};
-use gateway_api::kubernetes::secret::Secret;
+use gateway_api::kubernetes::metadata::{AdmissionError, ObjectKey};
 use gateway_errors::error_text;
 use gateway_install::{MANAGED_BY, MANAGER, REFUSED_CONFIG_MAP};
 use gateway_resources::decode;
@@ -29,7 +28,7 @@ use tokio::sync::watch;
 use tracing::{debug, warn};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::entry::{QuarantinedObject, is_setting};
+use super::entry::{QuarantinedObject, hashed_if_secret, is_setting};
 
 /// The file in the state directory.
 const FILE: &str = "refused.json";
@@ -221,11 +220,10 @@ fn read_entries(entries: &BTreeMap<String, String>) -> Arc<[QuarantinedObject]> 
     usable_entries(records)
 }
 
-/// The ConfigMap entries for the quarantined objects. Secrets are left out, since the ConfigMap's readers may not be
-/// allowed to read them.
+/// The ConfigMap entries for the quarantined objects.
 fn entries(held: &[QuarantinedObject]) -> BTreeMap<String, String> {
     let mut entries = BTreeMap::new();
-    for culprit in held.iter().filter(|culprit| culprit.kind != Secret::ROW) {
+    for culprit in held {
         let kind = culprit.kind.names().kind;
         let [object, fleet] = [&culprit.key.to_string(), &*culprit.ir_key].map(|name| xxh3_64(name.as_bytes()));
         let name = format!("{kind}.{object:016x}.{fleet:016x}");
@@ -314,7 +312,7 @@ impl QuarantineRecord {
             name: key.name.to_string(),
             field: path.clone(),
             message: message.clone(),
-            spec: spec.clone(),
+            spec: hashed_if_secret(*kind, spec.clone()),
             // An object that was decoded from JSON can always be written as JSON.
             served_as: last_acked.as_ref().and_then(|object| object.manifest().ok()),
         }
@@ -342,7 +340,7 @@ impl QuarantineRecord {
             ir_key: fleet,
             kind,
             key: ObjectKey::new(&namespace, &name),
-            spec,
+            spec: hashed_if_secret(kind, spec),
             last_acked,
             refusal: AdmissionError { path: field, message },
         };
@@ -514,12 +512,29 @@ mod tests {
     }
 
     #[test]
-    fn quarantined_secret_is_not_written_to_the_config_map() {
-        let secret = QuarantinedObject {
-            kind: Secret::ROW,
+    fn quarantined_secret_is_stored_as_a_hash_which_a_record_with_its_content_gives_too() {
+        let manifest =
+            json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}, "data": {"tls.key": "aHVzaA=="}});
+        let object = decode::object(ObjectKind::Secret, &manifest).unwrap();
+        let secret = [QuarantinedObject {
+            kind: ObjectKind::Secret,
+            spec: super::super::entry::spec_of(&object),
+            last_acked: None,
             ..proxy_entry("a")
-        };
-        assert_eq!(entries(&[secret]), BTreeMap::new());
+        }];
+        let text = entries(&secret).into_values().next().unwrap();
+        assert!(!text.contains("aHVzaA") && !text.contains("tls.key"), "{text}");
+
+        let mut with_content: QuarantineRecord = serde_json::from_str(&text).unwrap();
+        with_content.spec = object.manifest().unwrap();
+        with_content
+            .spec
+            .as_object_mut()
+            .unwrap()
+            .retain(|name, _| name != "metadata");
+        for record in [serde_json::from_str(&text).unwrap(), with_content] {
+            assert_eq!(*usable_entries(vec![record]), secret);
+        }
     }
 
     #[tokio::test]
