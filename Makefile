@@ -18,7 +18,7 @@ TOOLS := cargo run --quiet --locked --bin gateway-tools --
 .PHONY: demo test-fast test lint generate
 
 demo: ## Serve examples/quickstart with Envoy and explain two routes
-	@echo "The first run compiles for about 8 minutes on 2 cores. Later runs take seconds."
+	@echo "The first run compiles for 6 to 10 minutes on 2 cores. Later runs take seconds."
 	@hack/check-tools.sh demo
 	@envoy=$$(hack/tools.py get envoy) && \
 	cargo build --locked --bin gateway-agent --bin kubectl-gateway --bin demo && \
@@ -31,7 +31,7 @@ test-fast: ## Run the tests from manifests to xDS and reports; needs no Envoy or
 	$(THREADS) cargo test --quiet --locked --workspace $(OTHER_CRATES:%=--exclude %) --lib --test pipeline $(ONLY)
 
 test: ## Run all tests that need no golden cases or cluster; gets their tools into .envoy/ ([ONLY=cors])
-	@echo "All tests take about 15 minutes on 2 cores, and the first run also compiles them. For a quick check, run make test-fast."
+	@echo "All tests take 15 to 25 minutes on 2 cores, and the first run also compiles them. For a quick check, run make test-fast."
 	@hack/check-tools.sh test
 	@hack/nextest.sh --profile timed $(ONLY)
 	@echo "not run: golden cases (make score), generated files (make crds fields schemas protos), tests that need root or a cluster (make test-root test-cluster)"
@@ -100,7 +100,7 @@ slowest: ## List the slowest tests of the last `make test` ([COUNT=30])
 	@hack/tools.py slowest $(or $(COUNT),30)
 
 ##@ Long tests on this machine
-.PHONY: test-root feature-pairs feature-pairs-all protections predictions kubeconfigs edits edits-mistakes edits-sample ingress-nginx limits shapes \
+.PHONY: test-root feature-pairs feature-pairs-all protections predictions kubeconfigs edits edits-mistakes edits-tenants edits-sample ingress-nginx limits shapes \
 	wire wire-sample paging paging-day model values soak fuzz fuzz-guided
 
 test-root: ## Test, as root, that another user can't open a standalone agent's sockets and files
@@ -110,7 +110,7 @@ feature-pairs: ## Test that each field has a sample, and that a seeded sample of
 	@$(MAKE) --no-print-directory feature-pairs-all PROXY_PROFILE=$(or $(PROXY_PROFILE),Mixed) FEATURE_PAIRS="--sample 120 $(FEATURE_PAIRS)"
 
 feature-pairs-all: .venv/testing ## Test that all pairs of features work with both Envoy versions ([FEATURE_PAIRS="--only A+B --keep DIR"] [BINARIES=DIR])
-	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
 	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/long/feature-pairs/run.py \
 	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" \
 	  --proxy-profile $(or $(PROXY_PROFILE),Compatible) $(FEATURE_PAIRS)
@@ -135,18 +135,24 @@ edits: .venv/testing ## Test that one version handles each request and that no n
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
 	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/long/edits/run_edits.py \
 	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(EDITS)
-	@$(if $(EDITS),,$(MAKE) --no-print-directory edits-mistakes)
+	@$(if $(EDITS),,$(MAKE) --no-print-directory edits-mistakes edits-tenants)
 
 edits-mistakes: .venv/testing ## Test that an object that Envoy rejects affects no other Route, in 500 rounds; `make edits` without EDITS runs it too ([MISTAKES="--seed 2"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
 	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/long/edits/run_mistakes.py \
 	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(MISTAKES)
 
-edits-sample: ## Test 60 of those edits, over both profiles, Envoy versions and filter layouts, a pair that once crashed Envoy, and 17 rounds of mistakes
+edits-tenants: .venv/testing ## Test that an agent equals a fresh one after 200 sequences of tenants' edits and mistakes; `make edits` without EDITS runs it too ([TENANTS="--seed 2"] [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/long/edits/run_tenants.py \
+	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(TENANTS)
+
+edits-sample: ## Test 60 of those edits, over both profiles, Envoy versions and filter layouts, a pair that once crashed Envoy, 17 rounds of mistakes and 12 sequences of tenants
 	@$(MAKE) --no-print-directory edits EDITS="--count 60 --per-round 12 --jobs 5 --rate 64 $(EDITS)"
 	@$(MAKE) --no-print-directory edits EDITS="--only 9 30 --drain 1 --rate 300"
 	@$(MAKE) --no-print-directory edits-mistakes MISTAKES="--count 16 --per-batch 4 --jobs 4 --rate 50 --limit 60 $(MISTAKES)"
 	@$(MAKE) --no-print-directory edits-mistakes MISTAKES="--only 457 --rate 300 --limit 60"
+	@$(MAKE) --no-print-directory edits-tenants TENANTS="--count 12 --per-batch 3 $(TENANTS)"
 
 wire: .venv/testing ## Test that hashed names and filter slots change no response, log, span or metric ([WIRE="--only spans --keep DIR"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)

@@ -45,11 +45,11 @@ def load() -> dict[str, Mistake]:
     return {name: Mistake(name, entry) for name, entry in entries.items()}
 
 
+def unreadable(certificate: str) -> str:
+    """A copy in a version that does not exist. Only BoringSSL checks that field."""
+    return ssl.DER_cert_to_PEM_cert(ssl.PEM_cert_to_DER_cert(certificate).replace(VERSION_3, VERSION_4, 1))
+
+
 def unreadable_certificates(values: dict[str, str]) -> dict[str, str]:
-    """Variables with a copy of each certificate in a version that does not exist. Only BoringSSL checks that field."""
-    copies = {}
-    for name, certificate in values.items():
-        if name.endswith("_CERT"):
-            changed = ssl.PEM_cert_to_DER_cert(certificate).replace(VERSION_3, VERSION_4, 1)
-            copies[f"UNREADABLE_{name}"] = ssl.DER_cert_to_PEM_cert(changed)
-    return copies
+    """Variables with an unreadable copy of each certificate."""
+    return {f"UNREADABLE_{name}": unreadable(value) for name, value in values.items() if name.endswith("_CERT")}

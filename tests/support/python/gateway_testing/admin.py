@@ -22,12 +22,26 @@ async def _connect(folder: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWr
     return await asyncio.open_unix_connection(max(sockets, key=lambda path: path.stat().st_mtime))
 
 
-async def process_id(folder: Path) -> int:
-    """The process that listens on the admin socket."""
-    _, writer = await _connect(folder)
+def _peer_process(writer: asyncio.StreamWriter) -> int:
     with contextlib.closing(writer):
         peer = writer.get_extra_info("socket").getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i"))
     return int(struct.unpack("3i", peer)[0])
+
+
+async def process_id(folder: Path) -> int:
+    """The process that listens on the admin socket."""
+    _, writer = await _connect(folder)
+    return _peer_process(writer)
+
+
+async def process_ids(folder: Path) -> list[int]:
+    """The process of each Envoy that has an admin interface."""
+    processes = []
+    for address in folder.glob("state/fleets/*/*/admin.sock"):
+        with contextlib.suppress(OSError):
+            _, writer = await asyncio.open_unix_connection(address)
+            processes.append(_peer_process(writer))
+    return processes
 
 
 async def _get(folder: Path, path: str) -> Message:

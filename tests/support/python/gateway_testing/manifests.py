@@ -14,7 +14,8 @@ CLUSTER_SCOPED = ("GatewayClass", "Namespace")
 VERSIONS = {
     **dict.fromkeys(("GatewayClass", "Gateway", "HTTPRoute", "GRPCRoute", "BackendTLSPolicy"), f"{GATEWAY_API}/v1"),
     **dict.fromkeys(("Secret", "ConfigMap", "Service", "Namespace"), "v1"),
-    "TCPRoute": f"{GATEWAY_API}/v1",
+    **dict.fromkeys(("TCPRoute", "ListenerSet"), f"{GATEWAY_API}/v1"),
+    "ReferenceGrant": f"{GATEWAY_API}/v1beta1",
     "EndpointSlice": "discovery.k8s.io/v1",
 }
 

@@ -1,0 +1,1 @@
+"""After any sequence of edits by tenants and the platform, an agent must equal a fresh agent."""
