@@ -104,8 +104,28 @@ pub(crate) async fn repeated_install_replaces_no_pod(cluster: Arc<Cluster>) -> a
     Ok(())
 }
 
+/// Waits until the namespaces that earlier tests have deleted have no Gateway and no HTTPRoute. Their Services may go
+/// first, and `install` refuses a Route without its Service.
+async fn wait_for_deleted_namespaces(cluster: &Cluster) -> anyhow::Result<()> {
+    for namespace in cluster.kubectl.list(&["namespaces"]).await? {
+        if namespace.pointer("/metadata/deletionTimestamp").is_some()
+            && let Some(name) = namespace.pointer("/metadata/name").and_then(Value::as_str)
+        {
+            let limit = std::time::Duration::from_mins(2);
+            wait::within(limit, &format!("the deletion of {name}"), async || {
+                let left = cluster.kubectl.list(&["gateways,httproutes", "-n", name]).await?;
+                ensure!(left.is_empty(), "{} objects are left", left.len());
+                Ok(())
+            })
+            .await?;
+        }
+    }
+    Ok(())
+}
+
 /// `uninstall` removes what was installed, and keeps CRDs and users' objects unless `--crds` is set.
 pub(crate) async fn uninstall_keeps_what_the_user_owns(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+    wait_for_deleted_namespaces(&cluster).await?;
     let printed = cluster.kubectl.output(&["gateway", "uninstall", "--yes"]).await?;
     print!("{}", indented(&[printed.out, printed.err].concat()));
     ensure!(printed.code == 0, "uninstall exited with {}", printed.code);
