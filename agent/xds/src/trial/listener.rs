@@ -162,12 +162,6 @@ pub(super) fn of_certificates(secrets: &[&Resource], unbindable: SocketAddrV4) -
     has_chains.then(|| TrialConfig::new(ResourceType::Listener, encode(&listener)))
 }
 
-/// The hashes by which [`of_routes`] knows the routes of a route configuration.
-pub(super) fn route_hashes(routes: &Resource) -> impl Iterator<Item = u64> {
-    let hosts = contents(&routes.body, VIRTUAL_HOSTS);
-    hosts.flat_map(|host| contents(host, ROUTES)).map(xxh3_64)
-}
-
 /// The filter chains of `table` that may mention `name`, each with its listener.
 fn chains_mentioning<'t>(table: &'t XdsResources, name: &'t str) -> impl Iterator<Item = (&'t Resource, FilterChain)> {
     table.of(ResourceType::Listener).iter().flat_map(move |listener| {

@@ -69,11 +69,6 @@ impl Trials {
         }
     }
 
-    /// Leaves the routes of this route configuration, which the proxy serves, out of all trials.
-    pub fn skip_routes_of(&mut self, served: &Resource) {
-        self.accepted_routes.extend(listener::route_hashes(served));
-    }
-
     /// Whether the proxy would accept `resource` of `table`, which has no filter slots. A runtime layer, and a secret
     /// that isn't for TLS, have no trial and count as accepted.
     ///

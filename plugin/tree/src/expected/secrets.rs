@@ -6,7 +6,7 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_documents::pointer::{items_at, string_at, strings_at};
-use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
+use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, SanType};
 use serde_json::{Map, Value, json};
 
 use super::by_object::{ANY_NAMESPACE, ByObject};
@@ -166,8 +166,11 @@ fn placeholder_certificate(names: &[String]) -> CertifiedKey {
 
 fn generate_certificate(names: &[String]) -> Result<CertifiedKey, rcgen::Error> {
     let key = KeyPair::generate()?;
-    // With a name that isn't ASCII, it has no names, like a certificate whose names are unknown.
+    // With a name that isn't ASCII, it has no hostnames, like a certificate whose names are unknown.
     let mut parameters = CertificateParams::new(names).unwrap_or_default();
+    // A listener's certificate needs some name. This one is no hostname.
+    let own_name = SanType::URI("urn:placeholder".try_into()?);
+    parameters.subject_alt_names.push(own_name);
     parameters.distinguished_name = DistinguishedName::new();
     parameters
         .distinguished_name

@@ -108,10 +108,8 @@ fn resources_by_parent(context: &ExplainContext<'_>) -> BTreeMap<Parent, Generat
     let mut decisions: BTreeMap<Parent, Vec<&ParentDecision>> = BTreeMap::new();
     for route in context.outcome.translation.routes.values() {
         for decision in &route.parents {
-            if let ParentOutcome::Ours { parent, gateway, .. } = &decision.outcome {
-                for owner in BTreeSet::from([parent.clone(), Parent::gateway(gateway.clone())]) {
-                    decisions.entry(owner).or_default().push(decision);
-                }
+            for parent in parent_and_gateway(decision) {
+                decisions.entry(parent).or_default().push(decision);
             }
         }
     }
@@ -123,6 +121,14 @@ fn resources_by_parent(context: &ExplainContext<'_>) -> BTreeMap<Parent, Generat
         }
     }
     by_parent
+}
+
+/// The parent of ours that `decision` is about, and its Gateway if the parent is a ListenerSet.
+pub(crate) fn parent_and_gateway(decision: &ParentDecision) -> BTreeSet<Parent> {
+    let ParentOutcome::Ours { parent, gateway, .. } = &decision.outcome else {
+        return BTreeSet::new();
+    };
+    BTreeSet::from([parent.clone(), Parent::gateway(gateway.clone())])
 }
 
 fn whole_snapshot(context: &ExplainContext<'_>, ir_key: &str) -> GeneratedResources {

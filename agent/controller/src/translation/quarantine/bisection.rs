@@ -1,7 +1,7 @@
 //! Finds the culprits in an ordered list of candidates, from whether a proxy accepts selections of them.
 //!
 //! A suspect is the candidate with which an accepted start of the list becomes a rejected one. If the proxy accepts it
-//! without some earlier candidates of a lower [`Standing`], those move behind it. Otherwise it is closed, and the search
+//! without some earlier candidates of a lower [`BlameOrder`], those move behind it. Otherwise it is closed, and the search
 //! continues after it. In the end the proxy accepts the whole list with the culprits closed, and has rejected it with any
 //! one of them open. Nothing is blamed without that proof.
 
@@ -14,14 +14,14 @@ const MAX_PARTNERS: usize = 8;
 
 /// Of two candidates that are only rejected together, the one with the greater value loses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Standing {
-    pub(super) age: Age,
+pub(super) struct BlameOrder {
+    pub(super) state: ServingState,
     /// Grows as less depends on the candidate.
     pub(super) narrowness: u8,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Age {
+pub(super) enum ServingState {
     /// It is part of the configuration that the proxies last accepted.
     Serving,
     /// It is new or has changed since then, or that configuration is unknown.
@@ -51,7 +51,7 @@ pub(super) type Culprits = BTreeMap<usize, (ClosedPart, String)>;
 pub(super) trait SelectionJudge {
     type Error;
 
-    fn standing(&self, candidate: usize) -> Standing;
+    fn blame_order(&self, candidate: usize) -> BlameOrder;
 
     /// The ways in which the `candidate` can be closed, from the one that closes the least.
     fn ways_to_close(&self, candidate: usize) -> Vec<ClosedPart>;
@@ -86,7 +86,7 @@ impl<J: SelectionJudge> Bisection<'_, J> {
                 return Ok(false);
             };
 
-            let mut own = self.judge.standing(suspect);
+            let mut own = self.judge.blame_order(suspect);
             if self.is_accepted_as_before(suspect, before)? {
                 own.narrowness = u8::MAX;
             }
@@ -114,7 +114,7 @@ impl<J: SelectionJudge> Bisection<'_, J> {
     ) -> Result<(usize, String), J::Error> {
         let mut cuts = BTreeSet::new();
         for (position, candidate) in order.iter().enumerate() {
-            if self.judge.standing(*candidate).age != Age::Serving {
+            if self.judge.blame_order(*candidate).state != ServingState::Serving {
                 cuts.extend([position, position + 1]);
             }
         }
@@ -151,11 +151,11 @@ impl<J: SelectionJudge> Bisection<'_, J> {
         &mut self,
         suspect: usize,
         before: &[usize],
-        may_lose: impl Fn(Standing) -> bool,
+        may_lose: impl Fn(BlameOrder) -> bool,
     ) -> Result<Option<BTreeSet<usize>>, J::Error> {
         let (mut open, mut kept): (Vec<usize>, Vec<usize>) = before
             .iter()
-            .partition(|other| may_lose(self.judge.standing(**other)) && !self.culprits.contains_key(other));
+            .partition(|other| may_lose(self.judge.blame_order(**other)) && !self.culprits.contains_key(other));
         let mut partners = BTreeSet::new();
         for _ in 0..=MAX_PARTNERS {
             let start = [kept.as_slice(), &[suspect]].concat();
@@ -190,7 +190,7 @@ impl<J: SelectionJudge> Bisection<'_, J> {
 
     /// Closes `culprit` in the first way that is accepted after the candidates `before` it.
     fn close(&mut self, culprit: usize, before: &[usize], error: &str) -> Result<(), J::Error> {
-        let narrowness = self.judge.standing(culprit).narrowness;
+        let narrowness = self.judge.blame_order(culprit).narrowness;
         let selected = [before, &[culprit]].concat();
         let mut parts = self.judge.ways_to_close(culprit).into_iter().peekable();
         while let Some(part) = parts.next() {
@@ -252,14 +252,14 @@ mod tests {
     impl SelectionJudge for Model<'_> {
         type Error = Infallible;
 
-        fn standing(&self, candidate: usize) -> Standing {
-            let age = if self.newcomers.contains(&candidate) {
-                Age::Changed
+        fn blame_order(&self, candidate: usize) -> BlameOrder {
+            let state = if self.newcomers.contains(&candidate) {
+                ServingState::Changed
             } else {
-                Age::Serving
+                ServingState::Serving
             };
             let narrowness = u8::from(candidate < self.routes);
-            Standing { age, narrowness }
+            BlameOrder { state, narrowness }
         }
 
         fn ways_to_close(&self, _: usize) -> Vec<ClosedPart> {

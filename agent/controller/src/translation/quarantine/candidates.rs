@@ -17,7 +17,7 @@ use gateway_translate::fleets::fleet::Fleet;
 use gateway_translate::policies::attachment::decision::PolicyDecision;
 use serde_json::Value;
 
-use super::bisection::{Age, ClosedPart, Standing};
+use super::bisection::{BlameOrder, ClosedPart, ServingState};
 use super::entry::{QuarantinedObject, is_setting, spec_of};
 
 /// The kinds that have certificates and CAs. One that is marked as rejected is an invalid reference.
@@ -29,14 +29,14 @@ const TLS_KINDS: [ObjectKind; 3] = [
 
 /// An object that may have caused a NACK.
 #[derive(Debug)]
-pub(super) struct Candidate {
+pub(super) struct CandidateObject {
     pub(super) object: AnyObject,
     /// Its accepted version, if that is another one and can be served in its place.
     pub(super) previous: Option<AnyObject>,
-    pub(super) standing: Standing,
+    pub(super) blame_order: BlameOrder,
 }
 
-impl Candidate {
+impl CandidateObject {
     /// The parts at which the object can be closed, from the one that closes the least.
     pub(super) fn ways_to_close(&self) -> Vec<ClosedPart> {
         let rules = match &self.object {
@@ -54,6 +54,21 @@ impl Candidate {
     }
 }
 
+/// The objects whose configuration the proxies of a fleet last accepted.
+pub(super) struct AcceptedObjects {
+    objects: Resources,
+    /// The ListenerSets, Routes and policies among them that were in effect.
+    serving: BTreeSet<(ObjectKind, ObjectKey)>,
+}
+
+impl AcceptedObjects {
+    /// `translation` is that of `objects`.
+    pub(super) fn new(objects: Resources, translation: &PipelineOutput, ir_key: &str) -> Self {
+        let serving = objects_of_fleet(translation, ir_key, |decision| decision.faults.is_empty());
+        Self { objects, serving }
+    }
+}
+
 /// What the candidates of one fleet are found in.
 pub(super) struct FleetObjects<'f> {
     pub(super) fleet: &'f Fleet,
@@ -61,10 +76,8 @@ pub(super) struct FleetObjects<'f> {
     pub(super) outcome: &'f PipelineOutput,
     /// The objects as users wrote them.
     pub(super) written: &'f Resources,
-    /// What the proxies last accepted, as this fleet had it.
-    pub(super) accepted: Option<Resources>,
-    /// The ListenerSets, Routes and policies that were in effect in that.
-    pub(super) serving: BTreeSet<(ObjectKind, ObjectKey)>,
+    /// `None` if the fleet is new, or if the agent doesn't know what its proxies accepted.
+    pub(super) accepted: Option<AcceptedObjects>,
     /// The quarantine that `outcome` was made without.
     pub(super) lifted: &'f [QuarantinedObject],
 }
@@ -75,7 +88,7 @@ impl FleetObjects<'_> {
         &self,
         tls_objects: Vec<AnyObject>,
         rejected_alone: impl Fn(&AnyObject) -> bool,
-    ) -> Vec<Candidate> {
+    ) -> Vec<CandidateObject> {
         let mut candidates = Vec::new();
         for object in tls_objects {
             if rejected_alone(&object) || self.lifted_entry(&object).is_some() || self.other_version(&object).is_some()
@@ -105,11 +118,17 @@ impl FleetObjects<'_> {
             }
         }
         candidates.sort_by_cached_key(
-            |Candidate {
+            |CandidateObject {
                  object,
-                 standing,
+                 blame_order,
                  previous: _,
-             }| { (position(object), standing.age, object.metadata().creation_timestamp) },
+             }| {
+                (
+                    position(object),
+                    blame_order.state,
+                    object.metadata().creation_timestamp,
+                )
+            },
         );
         candidates
     }
@@ -141,21 +160,21 @@ impl FleetObjects<'_> {
         let changed = self
             .accepted
             .iter()
-            .flat_map(|accepted| accepted.changed_objects(&self.outcome.resources));
+            .flat_map(|accepted| accepted.objects.changed_objects(&self.outcome.resources));
         let lifted = self.lifted.iter().map(|entry| (entry.kind, &entry.key));
         let settings = changed.chain(lifted).filter(|(kind, _)| is_setting(*kind));
         ids.extend(settings.map(|(kind, key)| (kind, key.clone())));
         ids
     }
 
-    fn candidate(&self, object: AnyObject) -> Candidate {
+    fn candidate(&self, object: AnyObject) -> CandidateObject {
         let entry = self.lifted_entry(&object);
-        let age = match entry {
+        let state = match entry {
             // It only loses against what serves.
-            Some(_) if is_setting(object.row()) && self.accepted.is_some() => Age::Changed,
-            Some(_) => Age::Quarantined,
-            None if self.was_serving(&object) => Age::Serving,
-            None => Age::Changed,
+            Some(_) if is_setting(object.row()) && self.accepted.is_some() => ServingState::Changed,
+            Some(_) => ServingState::Quarantined,
+            None if self.was_serving(&object) => ServingState::Serving,
+            None => ServingState::Changed,
         };
         // All else fails closed, as it would with an agent that doesn't know the previous version.
         let previous = match entry {
@@ -163,14 +182,14 @@ impl FleetObjects<'_> {
             Some(entry) => entry.last_acked.clone(),
             None => self.other_version(&object),
         };
-        let standing = Standing {
-            age,
+        let blame_order = BlameOrder {
+            state,
             narrowness: narrowness(&object),
         };
-        Candidate {
+        CandidateObject {
             object,
             previous,
-            standing,
+            blame_order,
         }
     }
 
@@ -183,7 +202,7 @@ impl FleetObjects<'_> {
 
     /// The version of `object` that the proxies accepted, unless it was closed.
     fn accepted_version(&self, object: &AnyObject) -> Option<AnyObject> {
-        match self.accepted.as_ref()?.get(object.kind(), &object.key())? {
+        match self.accepted.as_ref()?.objects.get(object.kind(), &object.key())? {
             AnyObject::Raw(policy) if !policy.refusals.is_empty() => None,
             accepted => Some(accepted),
         }
@@ -195,18 +214,13 @@ impl FleetObjects<'_> {
     }
 
     fn was_serving(&self, object: &AnyObject) -> bool {
-        if !TLS_KINDS.contains(&object.row()) && !self.serving.contains(&(object.row(), object.key())) {
+        let Some(accepted) = &self.accepted else { return false };
+        if !TLS_KINDS.contains(&object.row()) && !accepted.serving.contains(&(object.row(), object.key())) {
             return false;
         }
         self.accepted_version(object)
             .is_some_and(|accepted| has_same_spec(&accepted, object))
     }
-}
-
-/// The ListenerSets, Routes and policies that are in effect in the fleet `ir_key` of `outcome`.
-pub(super) fn objects_in_effect(outcome: &PipelineOutput, ir_key: &str) -> BTreeSet<(ObjectKind, ObjectKey)> {
-    let is_in_effect = |decision: &PolicyDecision| decision.faults.is_empty();
-    objects_of_fleet(outcome, ir_key, is_in_effect)
 }
 
 /// The ListenerSets and Routes of the fleet `ir_key` in `outcome`, and its policies with a decision that `counts`.

@@ -11,7 +11,7 @@ const MAX_PENDING: usize = 32;
 
 /// The recent translations of one fleet.
 #[derive(Debug, Default)]
-pub(super) struct History {
+pub(super) struct AcceptedHistory {
     pub(super) accepted: Option<Arc<Resources>>,
     /// The version of the accepted table, if this agent made it.
     accepted_version: Option<RoutingVersion>,
@@ -19,7 +19,7 @@ pub(super) struct History {
     pending: VecDeque<(RoutingVersion, Arc<Resources>)>,
 }
 
-impl History {
+impl AcceptedHistory {
     /// Adds a translation of `objects` that gave the fleet a table with this `version`.
     pub(super) fn push(&mut self, version: RoutingVersion, objects: &Arc<Resources>) {
         let objects = Arc::clone(objects);
@@ -60,7 +60,7 @@ mod tests {
             table.of_mut(ResourceType::Route).insert(Arc::new(routes));
             RoutingVersion::of(&table)
         };
-        let mut history = History::default();
+        let mut history = AcceptedHistory::default();
         let mut translations = Vec::new();
         for number in 0..200 {
             translations.push(Arc::new(Resources::default()));

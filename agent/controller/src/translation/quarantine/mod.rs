@@ -27,8 +27,8 @@ use tracing::{info, warn};
 
 pub use self::entry::QuarantinedObject;
 use self::entry::{EntryId, replacement, spec_of};
-use self::schedule::Searches;
-use self::search::Verdict;
+use self::schedule::SearchScheduler;
+use self::search::QuarantineChange;
 use self::store::QuarantineChannels;
 use super::shared_cache::SharedCache;
 
@@ -39,7 +39,7 @@ pub struct Quarantine {
     store: QuarantineChannels,
     /// What the store had when it was last read.
     stored: Arc<[QuarantinedObject]>,
-    searches: Searches,
+    searches: SearchScheduler,
 }
 
 impl Quarantine {
@@ -49,7 +49,7 @@ impl Quarantine {
             entries: BTreeMap::new(),
             store,
             stored: Arc::default(),
-            searches: Searches::new(ledger, cache),
+            searches: SearchScheduler::new(ledger, cache),
         };
         quarantine.follow_store();
         quarantine
@@ -59,7 +59,7 @@ impl Quarantine {
     pub(super) async fn changed(&mut self) {
         loop {
             let has_changed = tokio::select! {
-                verdict = self.searches.next_verdict() => self.follow(verdict),
+                change = self.searches.next_change() => self.follow(change),
                 () = changed(&mut self.store.known) => self.follow_store(),
             };
             if has_changed {
@@ -69,9 +69,9 @@ impl Quarantine {
         }
     }
 
-    /// Returns whether `verdict` changes the quarantine.
-    fn follow(&mut self, verdict: Verdict) -> bool {
-        let Verdict { accepted, culprits } = verdict;
+    /// Returns whether `change` changes the quarantine.
+    fn follow(&mut self, change: QuarantineChange) -> bool {
+        let QuarantineChange { accepted, culprits } = change;
         let mut has_changed = false;
         for id in accepted {
             let (ir_key, kind, key) = &id;

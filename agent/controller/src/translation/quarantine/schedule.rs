@@ -16,8 +16,8 @@ use tokio::task::JoinSet;
 use tracing::{error, warn};
 
 use super::entry::QuarantinedObject;
-use super::history::History;
-use super::search::{Cause, Search, Verdict};
+use super::history::AcceptedHistory;
+use super::search::{CulpritSearch, QuarantineChange, SearchTrigger};
 use super::selections::{NoResult, resource_id};
 use crate::translation::shared_cache::SharedCache;
 
@@ -30,7 +30,7 @@ const MIN_RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// The searches of all fleets.
 #[derive(Debug)]
-pub(super) struct Searches {
+pub(super) struct SearchScheduler {
     ledger: Ledger,
     cache: SharedCache,
     /// `None` until a translation has followed all changes of the quarantine.
@@ -49,7 +49,7 @@ struct Published {
 
 #[derive(Debug, Default)]
 struct FleetState {
-    history: History,
+    history: AcceptedHistory,
     is_searching: bool,
     /// The proxy of the last search. Others may have another build of Envoy, which accepts what this one rejects.
     node: Option<Arc<str>>,
@@ -72,10 +72,10 @@ struct EndedSearch {
     /// What it searched for; empty for a repeated search.
     nacks: Nacks,
     took: Duration,
-    result: Result<(Verdict, u64), NoResult>,
+    result: Result<(QuarantineChange, u64), NoResult>,
 }
 
-impl Searches {
+impl SearchScheduler {
     pub(super) fn new(ledger: Ledger, cache: SharedCache) -> Self {
         Self {
             ledger,
@@ -138,10 +138,10 @@ impl Searches {
         }
     }
 
-    /// Runs the searches that are due, until one has a verdict. They continue if this future is dropped.
-    pub(super) async fn next_verdict(&mut self) -> Verdict {
-        if let Some(verdict) = self.release_from_removed_fleets() {
-            return verdict;
+    /// Runs the searches that are due, until one has a result. They continue if this future is dropped.
+    pub(super) async fn next_change(&mut self) -> QuarantineChange {
+        if let Some(change) = self.release_from_removed_fleets() {
+            return change;
         }
         loop {
             self.follow_acks();
@@ -149,15 +149,15 @@ impl Searches {
             tokio::select! {
                 () = self.ledger.nacked() => {}
                 () = sleep_until(pauses.into_iter().flatten().min()) => {}
-                Some(Ok(ended)) = self.running.join_next() => if let Some(verdict) = self.end(ended) {
-                    return verdict;
+                Some(Ok(ended)) = self.running.join_next() => if let Some(change) = self.end(ended) {
+                    return change;
                 },
             }
         }
     }
 
-    /// The verdict that ends the quarantine of the fleets that no longer exist, if there are any.
-    fn release_from_removed_fleets(&mut self) -> Option<Verdict> {
+    /// The change that ends the quarantine of the fleets that no longer exist, if there are any.
+    fn release_from_removed_fleets(&mut self) -> Option<QuarantineChange> {
         let Published {
             outcome,
             loaded,
@@ -174,7 +174,7 @@ impl Searches {
         }
         let (kept, removed): (Vec<_>, Vec<_>) = entries.iter().cloned().partition(exists);
         *entries = kept.into();
-        Some(Verdict {
+        Some(QuarantineChange {
             accepted: removed.iter().map(QuarantinedObject::id).collect(),
             culprits: Vec::new(),
         })
@@ -200,7 +200,7 @@ impl Searches {
                 proxies.sort_by_key(|(node, _)| node == silent);
             }
             if let Some((node, nacks)) = proxies.into_iter().next() {
-                self.begin(&ir_key, node, nacks, Cause::Nack);
+                self.begin(&ir_key, node, nacks, SearchTrigger::Nack);
             }
         }
         pause_ends.into_iter().min()
@@ -225,7 +225,7 @@ impl Searches {
             }
         }
         for (ir_key, node, last) in due {
-            self.begin(&ir_key, node, Nacks::new(), Cause::Retry { last });
+            self.begin(&ir_key, node, Nacks::new(), SearchTrigger::Retry { last });
         }
         pause_ends.into_iter().min()
     }
@@ -257,18 +257,18 @@ impl Searches {
         found
     }
 
-    fn begin(&mut self, ir_key: &Arc<str>, node: Arc<str>, nacks: Nacks, cause: Cause) {
+    fn begin(&mut self, ir_key: &Arc<str>, node: Arc<str>, nacks: Nacks, trigger: SearchTrigger) {
         let (Some(latest), Some(fleet)) = (&self.latest, self.fleets.get_mut(ir_key)) else {
             return;
         };
         fleet.is_searching = true;
-        fleet.is_retry_due &= cause == Cause::Nack;
+        fleet.is_retry_due &= trigger == SearchTrigger::Nack;
         fleet.node = Some(Arc::clone(&node));
 
         let quarantined = latest.entries.iter().filter(|entry| entry.ir_key == *ir_key);
-        let search = Search {
+        let search = CulpritSearch {
             ir_key: Arc::clone(ir_key),
-            cause,
+            trigger,
             nacked: nacks.keys().map(|(kind, name)| resource_id(*kind, name)).collect(),
             outcome: Arc::clone(&latest.outcome),
             written: Arc::clone(&latest.loaded.resources),
@@ -294,8 +294,8 @@ impl Searches {
         });
     }
 
-    /// Records how a search ended, and returns its verdict.
-    fn end(&mut self, ended: EndedSearch) -> Option<Verdict> {
+    /// Records how a search ended, and returns how it changes the quarantine.
+    fn end(&mut self, ended: EndedSearch) -> Option<QuarantineChange> {
         let EndedSearch {
             ir_key,
             nacks,
@@ -316,16 +316,16 @@ impl Searches {
             }
             result if nacks.is_empty() => {
                 fleet.retry_pause_end = Some(now + took.saturating_mul(RETRY_PAUSE_FACTOR).max(MIN_RETRY_PAUSE));
-                let (verdict, fingerprint) = result.ok()?;
+                let (change, fingerprint) = result.ok()?;
                 fleet.retried = Some(fingerprint);
-                Some(verdict)
+                Some(change)
             }
-            Ok((verdict, _)) if !verdict.culprits.is_empty() => {
+            Ok((change, _)) if !change.culprits.is_empty() => {
                 fleet.fruitless.clear();
                 fleet.retried = None;
-                // The proxy gets the translation with this verdict first.
+                // The proxy gets the translation with this change first.
                 fleet.retry_pause_end = fleet.retry_pause_end.max(Some(now + MIN_RETRY_PAUSE));
-                Some(verdict)
+                Some(change)
             }
             Ok(_) | Err(NoResult::Unexplained) => {
                 for ((_, name), (rejected, served)) in &nacks {

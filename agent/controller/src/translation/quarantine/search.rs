@@ -15,16 +15,16 @@ use gateway_xds::without_hashes;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::bisection::{Bisection, ClosedPart, Culprits};
-use super::candidates::{FleetObjects, objects_in_effect};
+use super::candidates::{AcceptedObjects, FleetObjects};
 use super::entry::{EntryId, QuarantinedObject, is_setting};
-use super::selections::{NoResult, ResourceId, Selections, Translator, entry, resource_id};
+use super::selections::{FleetTranslator, NoResult, ProxyJudge, ResourceId, entry, resource_id};
 use crate::translation::shared_cache::SharedCache;
 
 /// How many more rejected resources one bisection explains. A wrong policy on a Gateway can make Envoy reject thousands.
 const MAX_TARGETS: usize = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cause {
+pub(super) enum SearchTrigger {
     /// The proxy rejects something beyond the quarantine.
     Nack,
     /// The objects have changed, so the whole quarantine is decided again, unless the fingerprint is the `last` one.
@@ -32,10 +32,10 @@ pub(super) enum Cause {
 }
 
 /// What a search starts from.
-pub(super) struct Search {
+pub(super) struct CulpritSearch {
     pub(super) ir_key: Arc<str>,
     pub(super) node: Arc<str>,
-    pub(super) cause: Cause,
+    pub(super) trigger: SearchTrigger,
     pub(super) nacked: BTreeSet<ResourceId>,
     /// The latest translation, which may be newer than the rejected one.
     pub(super) outcome: Arc<PipelineOutput>,
@@ -50,7 +50,7 @@ pub(super) struct Search {
 
 /// How a quarantine changes.
 #[derive(Debug, Default)]
-pub(super) struct Verdict {
+pub(super) struct QuarantineChange {
     pub(super) accepted: Vec<EntryId>,
     pub(super) culprits: Vec<QuarantinedObject>,
 }
@@ -58,17 +58,17 @@ pub(super) struct Verdict {
 /// Envoy's message for each certificate or CA that it rejects alone.
 type RejectedAlone = BTreeMap<(ObjectKind, ObjectKey), String>;
 
-impl Search {
+impl CulpritSearch {
     /// Runs the search on this thread. Also returns a fingerprint of what it tries.
-    pub(super) fn run(&self, mut trials: Trials) -> Result<(Verdict, u64), NoResult> {
-        let translator = Translator {
+    pub(super) fn run(&self, mut trials: Trials) -> Result<(QuarantineChange, u64), NoResult> {
+        let translator = FleetTranslator {
             ir_key: &self.ir_key,
             config: &self.outcome.config,
             cache: self.cache.copy(),
         };
         let mut resources = self.outcome.resources.of_fleet(&self.ir_key);
         let served = translator.run(resources.clone())?.1.wire.without_slots();
-        let lifted = if self.cause == Cause::Nack {
+        let lifted = if self.trigger == SearchTrigger::Nack {
             &[]
         } else {
             self.quarantined.as_slice()
@@ -81,33 +81,21 @@ impl Search {
 
         let suspects = self.suspects(&served, &table);
         let fingerprint = self.fingerprint(&suspects);
-        if self.cause
-            == (Cause::Retry {
-                last: Some(fingerprint),
-            })
-        {
-            return Ok((Verdict::default(), fingerprint));
-        }
-        // After a NACK, the proxy may not have seen the other route configurations, which can have the same routes.
-        if self.cause != Cause::Nack {
-            for routes in served.of(ResourceType::Route).iter() {
-                trials.skip_routes_of(routes);
-            }
+        if matches!(self.trigger, SearchTrigger::Retry { last } if last == Some(fingerprint)) {
+            return Ok((QuarantineChange::default(), fingerprint));
         }
 
-        let accepted = self.accepted.as_ref().map(|accepted| accepted.of_fleet(&self.ir_key));
-        let earlier = accepted.clone().and_then(|accepted| translator.run(accepted).ok());
+        // Objects that give the fleet no snapshot were not serving in it.
+        let accepted = self.accepted.as_ref().and_then(|accepted| {
+            let objects = accepted.of_fleet(&self.ir_key);
+            let (translation, _) = translator.run(objects.clone()).ok()?;
+            Some(AcceptedObjects::new(objects, &translation, &self.ir_key))
+        });
+        let fleet = outcome.translation.fleets.get(&self.ir_key);
         let objects = FleetObjects {
-            fleet: outcome
-                .translation
-                .fleets
-                .get(&self.ir_key)
-                .ok_or(NoResult::Unexplained)?,
+            fleet: fleet.ok_or(NoResult::Unexplained)?,
             outcome: &outcome,
             written: &self.written,
-            serving: earlier
-                .map(|(earlier, _)| objects_in_effect(&earlier, &self.ir_key))
-                .unwrap_or_default(),
             accepted,
             lifted,
         };
@@ -120,7 +108,7 @@ impl Search {
             Default::default()
         };
         let error_alone = |object: &AnyObject| rejected_alone.get(&(object.row(), object.key()));
-        let mut selections = Selections {
+        let mut selections = ProxyJudge {
             candidates: objects.candidates(tls_objects, |object| error_alone(object).is_some()),
             names: all_resources(&table)
                 .map(|(kind, resource)| resource_id(kind, &resource.name))
@@ -145,26 +133,27 @@ impl Search {
         }
         self.bisect(&mut selections, &served, &mut culprits)?;
 
-        let mut verdict = Verdict::default();
+        let mut change = QuarantineChange::default();
         for (index, candidate) in selections.candidates.iter().enumerate() {
             if let Some((part, error)) = culprits.get(&index) {
-                verdict.culprits.push(entry(&self.ir_key, candidate, *part, error));
+                change.culprits.push(entry(&self.ir_key, candidate, *part, error));
             }
         }
-        let blamed: BTreeSet<EntryId> = verdict.culprits.iter().map(QuarantinedObject::id).collect();
-        verdict.accepted = lifted
+        let blamed: BTreeSet<EntryId> = change.culprits.iter().map(QuarantinedObject::id).collect();
+        change.accepted = lifted
             .iter()
             .map(QuarantinedObject::id)
             .filter(|id| !blamed.contains(id))
             .collect();
-        Ok((verdict, fingerprint))
+        Ok((change, fingerprint))
     }
 
-    /// The resources of `table` that need a trial: those that the proxy has rejected, or else those that it isn't `served`.
+    /// The resources of `table` that need a trial: those that the proxy has rejected, or else those that the quarantine
+    /// changes in the `served` table.
     fn suspects<'t>(&self, served: &XdsResources, table: &'t XdsResources) -> Vec<(ResourceType, &'t Resource)> {
-        let is_suspect = |(kind, resource): &(ResourceType, &Resource)| match self.cause {
-            Cause::Nack => self.nacked.contains(&resource_id(*kind, &resource.name)),
-            Cause::Retry { last: _ } => served
+        let is_suspect = |(kind, resource): &(ResourceType, &Resource)| match self.trigger {
+            SearchTrigger::Nack => self.nacked.contains(&resource_id(*kind, &resource.name)),
+            SearchTrigger::Retry { last: _ } => served
                 .of(*kind)
                 .get(&resource.name)
                 .is_none_or(|own| own.version != resource.version),
@@ -184,10 +173,10 @@ impl Search {
         hash.digest()
     }
 
-    /// Adds the culprits of the rejected resources. After a NACK it ends early, because other changes wait for the verdict.
+    /// Adds the culprits of the rejected resources. After a NACK it ends early, because other changes wait for its result.
     fn bisect(
         &self,
-        selections: &mut Selections<'_>,
+        selections: &mut ProxyJudge<'_>,
         served: &XdsResources,
         culprits: &mut Culprits,
     ) -> Result<(), NoResult> {
@@ -198,13 +187,17 @@ impl Search {
             let mut targets = Vec::new();
             for (kind, resource) in self.suspects(served, &table) {
                 let id = resource_id(kind, &resource.name);
-                // No candidate causes what is rejected without them all.
-                if targets.len() < MAX_TARGETS
-                    && !selections.targets.contains(&id)
-                    && selections.trials.judge(kind, resource, &table)? != TrialResult::Accepted
-                    && selections.judge_table(&bare, &BTreeSet::from([id.clone()]))? == TrialResult::Accepted
+                if targets.len() == MAX_TARGETS
+                    || selections.targets.contains(&id)
+                    || selections.trials.judge(kind, resource, &table)? == TrialResult::Accepted
                 {
+                    continue;
+                }
+                if selections.judge_table(&bare, &BTreeSet::from([id.clone()]))? == TrialResult::Accepted {
                     targets.push(id);
+                } else if self.trigger != SearchTrigger::Nack {
+                    // No candidate causes this rejection, and it hides whether the quarantined ones are still rejected.
+                    return Err(NoResult::Unexplained);
                 }
             }
             if targets.is_empty() {
@@ -212,15 +205,12 @@ impl Search {
             }
 
             selections.targets.extend(targets);
-            if !(Bisection {
-                judge: selections,
-                culprits,
-            })
-            .run(all.len())?
-            {
+            let judge = &mut *selections;
+            let is_explained = Bisection { judge, culprits }.run(all.len())?;
+            if !is_explained {
                 return Err(NoResult::Unexplained);
             }
-            if self.cause == Cause::Nack {
+            if self.trigger == SearchTrigger::Nack {
                 return Ok(());
             }
         }

@@ -15,8 +15,8 @@ use gateway_resources::Resources;
 use gateway_xds::table::{ResourceType, XdsResources};
 use gateway_xds::without_hashes;
 
-use super::bisection::{Age, ClosedPart, Culprits, SelectionJudge, Standing};
-use super::candidates::Candidate;
+use super::bisection::{BlameOrder, ClosedPart, Culprits, SelectionJudge, ServingState};
+use super::candidates::CandidateObject;
 use super::entry::{QuarantinedObject, is_setting, replacement, spec_of};
 
 /// The type and the plain name of a resource.
@@ -26,7 +26,7 @@ pub(super) fn resource_id(kind: ResourceType, name: &str) -> ResourceId {
     (kind, without_hashes(name).to_owned())
 }
 
-/// Why a search has no verdict.
+/// Why a search has no result.
 #[derive(Debug)]
 pub(super) enum NoResult {
     NoReply,
@@ -41,13 +41,13 @@ impl From<NoReply> for NoResult {
 }
 
 /// Translates objects for one fleet, as if no extension server changed anything.
-pub(super) struct Translator<'t> {
+pub(super) struct FleetTranslator<'t> {
     pub(super) ir_key: &'t Arc<str>,
     pub(super) config: &'t Config,
     pub(super) cache: pipeline::Cache,
 }
 
-impl Translator<'_> {
+impl FleetTranslator<'_> {
     /// The translation, and the fleet's snapshot from it.
     pub(super) fn run(&self, mut resources: Resources) -> Result<(PipelineOutput, pipeline::Snapshot), NoResult> {
         let unchanged = Arc::new(HookResponse::Given(Vec::new().into()));
@@ -70,19 +70,19 @@ impl Translator<'_> {
 }
 
 /// Judges selections of `candidates`.
-pub(super) struct Selections<'s> {
-    pub(super) translator: Translator<'s>,
+pub(super) struct ProxyJudge<'s> {
+    pub(super) translator: FleetTranslator<'s>,
     pub(super) trials: Trials,
     /// The objects with all candidates.
     pub(super) resources: Resources,
     /// The resources that those become.
     pub(super) names: BTreeSet<ResourceId>,
-    pub(super) candidates: Vec<Candidate>,
+    pub(super) candidates: Vec<CandidateObject>,
     /// The resources that the proxy rejects.
     pub(super) targets: BTreeSet<ResourceId>,
 }
 
-impl Selections<'_> {
+impl ProxyJudge<'_> {
     /// The fleet's snapshot with only the `selected` candidates, of which `culprits` are closed.
     pub(super) fn snapshot(&self, selected: &[usize], culprits: &Culprits) -> Result<pipeline::Snapshot, NoResult> {
         let selected: BTreeSet<&usize> = selected.iter().collect();
@@ -125,22 +125,22 @@ impl Selections<'_> {
     }
 }
 
-impl SelectionJudge for Selections<'_> {
+impl SelectionJudge for ProxyJudge<'_> {
     type Error = NoResult;
 
-    fn standing(&self, candidate: usize) -> Standing {
-        let unknown = Standing {
-            age: Age::Serving,
+    fn blame_order(&self, candidate: usize) -> BlameOrder {
+        let unknown = BlameOrder {
+            state: ServingState::Serving,
             narrowness: 0,
         };
         self.candidates
             .get(candidate)
-            .map_or(unknown, |candidate| candidate.standing)
+            .map_or(unknown, |candidate| candidate.blame_order)
     }
 
     fn ways_to_close(&self, candidate: usize) -> Vec<ClosedPart> {
         let candidate = self.candidates.get(candidate);
-        candidate.map(Candidate::ways_to_close).unwrap_or_default()
+        candidate.map(CandidateObject::ways_to_close).unwrap_or_default()
     }
 
     fn judge(&mut self, selected: &[usize], culprits: &Culprits) -> Result<TrialResult, NoResult> {
@@ -162,11 +162,16 @@ impl SelectionJudge for Selections<'_> {
 }
 
 /// The entry that closes `part` of `candidate` in the fleet `ir_key`, because of Envoy's `error`.
-pub(super) fn entry(ir_key: &Arc<str>, candidate: &Candidate, part: ClosedPart, error: &str) -> QuarantinedObject {
-    let Candidate {
+pub(super) fn entry(
+    ir_key: &Arc<str>,
+    candidate: &CandidateObject,
+    part: ClosedPart,
+    error: &str,
+) -> QuarantinedObject {
+    let CandidateObject {
         object,
         previous,
-        standing: _,
+        blame_order: _,
     } = candidate;
     let spec = spec_of(object);
     let path = path_of(part);

@@ -312,7 +312,7 @@ impl QuarantineRecord {
             name: key.name.to_string(),
             field: path.clone(),
             message: message.clone(),
-            spec: hashed_if_secret(*kind, spec.clone()),
+            spec: spec.clone(),
             // An object that was decoded from JSON can always be written as JSON.
             served_as: last_acked.as_ref().and_then(|object| object.manifest().ok()),
         }

@@ -72,8 +72,8 @@ fn route_entry(ir_key: &str, path: &str) -> QuarantinedObject {
     }
 }
 
-fn blame(ir_key: &str, path: &str) -> Verdict {
-    Verdict {
+fn blame(ir_key: &str, path: &str) -> QuarantineChange {
+    QuarantineChange {
         accepted: Vec::new(),
         culprits: vec![route_entry(ir_key, path)],
     }
@@ -141,7 +141,7 @@ fn route_of_two_gateways_is_closed_and_released_for_each_fleet_alone() {
     assert_eq!(served(&mut quarantine, EDGE, MANIFESTS), closed(true, false));
     assert_eq!(served(&mut quarantine, STAGING, MANIFESTS), closed(false, true));
 
-    quarantine.follow(Verdict {
+    quarantine.follow(QuarantineChange {
         accepted: vec![route_entry(STAGING, "").id()],
         culprits: Vec::new(),
     });

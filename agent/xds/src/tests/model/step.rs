@@ -1,7 +1,7 @@
 //! One step of a run. A failed run prints its steps, so that it can become a test that no change of the generator alters.
 
 use super::fleet::Version;
-use super::trials::Trial;
+use super::trials::TrialKind;
 
 /// For a step that reads all messages on their way.
 pub(super) const ALL: usize = 1_000_000;
@@ -10,7 +10,7 @@ pub(super) const ALL: usize = 1_000_000;
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Step {
     Publish(Version),
-    SendTrial(Trial),
+    SendTrial(TrialKind),
     ReadResponses(usize),
     ReadRequests(usize),
     CatchUp,

@@ -13,33 +13,37 @@ use crate::trial::request::{NAME, TrialRequest};
 
 /// What is tried. Envoy rejects every trial listener, at the latest when it binds the address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Trial {
+pub(super) enum TrialKind {
     Listener,
     ValidCluster,
     UnloadableCluster,
 }
 
-pub(super) const TRIALS: [Trial; 3] = [Trial::Listener, Trial::ValidCluster, Trial::UnloadableCluster];
+pub(super) const TRIALS: [TrialKind; 3] = [
+    TrialKind::Listener,
+    TrialKind::ValidCluster,
+    TrialKind::UnloadableCluster,
+];
 
 /// The trials of one stream.
 #[derive(Default)]
 pub(super) struct SentTrials {
     pub(super) queue: TrialQueue,
-    replies: Vec<(Trial, mpsc::Receiver<Option<String>>)>,
+    replies: Vec<(TrialKind, mpsc::Receiver<Option<String>>)>,
 }
 
 impl SentTrials {
-    pub(super) fn push(&mut self, trial: Trial) {
+    pub(super) fn push(&mut self, trial: TrialKind) {
         let unloadable = json!([{"name": UNLOADABLE}]);
         let address = json!({"socketAddress": {"address": "192.0.2.1", "portValue": 1}});
         let (kind, body) = match trial {
-            Trial::Listener => {
+            TrialKind::Listener => {
                 let listener =
                     json!({"name": NAME, "address": address, "listenerFilters": unloadable, "defaultFilterChain": {}});
                 (ResourceType::Listener, listener)
             }
-            Trial::ValidCluster => (ResourceType::Cluster, json!({"name": NAME})),
-            Trial::UnloadableCluster => (ResourceType::Cluster, json!({"name": NAME, "filters": unloadable})),
+            TrialKind::ValidCluster => (ResourceType::Cluster, json!({"name": NAME})),
+            TrialKind::UnloadableCluster => (ResourceType::Cluster, json!({"name": NAME, "filters": unloadable})),
         };
         let (reply, replies) = mpsc::channel();
         let resource = from_json(kind, &body).unwrap();
@@ -52,7 +56,7 @@ impl SentTrials {
         for (trial, replies) in self.replies.drain(..) {
             match replies.try_recv() {
                 Err(_) => return fault("a trial gets no reply", format!("{trial:?}")),
-                Ok(error) if error.is_none() != (trial == Trial::ValidCluster) => {
+                Ok(error) if error.is_none() != (trial == TrialKind::ValidCluster) => {
                     return fault(
                         "a trial gets the reply to another response",
                         format!("{trial:?}: {error:?}"),

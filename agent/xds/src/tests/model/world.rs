@@ -12,7 +12,7 @@ use super::fleet::{Fleet, Version};
 use super::server;
 use super::serving::{Fault, ServingCheck, fault};
 use super::step::Step;
-use super::trials::{SentTrials, Trial};
+use super::trials::{SentTrials, TrialKind};
 use crate::cache::Snapshot;
 use crate::fake_envoy::HOLD_LIMIT;
 use crate::fake_envoy::proxy::resource::{Kind, Library};
@@ -107,7 +107,7 @@ impl<'s> World<'s> {
     }
 
     /// A search sends trials only to a proxy that has started.
-    pub(super) fn send_trial(&mut self, trial: Trial) -> Result<(), Fault> {
+    pub(super) fn send_trial(&mut self, trial: TrialKind) -> Result<(), Fault> {
         if self.proxy.is_serving() {
             self.trials.push(trial);
         }

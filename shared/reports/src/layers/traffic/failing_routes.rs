@@ -8,14 +8,13 @@ use gateway_findings::catalogue::ROUTES_FAIL;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::{count, list};
-use gateway_translate::decision::ParentOutcome;
 use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::parent::{Parent, ParentKind};
 
 use super::route_failures::RouteFailures;
 use crate::facts::ExplainContext;
 use crate::facts::traffic::RuleProblem;
-use crate::indexes::resource_sets::ResourceSets;
+use crate::indexes::resource_sets::{ResourceSets, parent_and_gateway};
 use crate::root_cause::{CauseId, fleet_owner, with_culprit};
 use crate::traffic::problems::rule_problems;
 
@@ -174,10 +173,8 @@ fn routes_with_problems(
             for id in rule_problems(context).keys() {
                 let route = context.outcome.translation.routes.get(id);
                 for decision in route.into_iter().flat_map(|route| &route.parents) {
-                    if let ParentOutcome::Ours { parent, gateway, .. } = &decision.outcome {
-                        for parent in [parent.clone(), Parent::gateway(gateway.clone())] {
-                            by_parent.entry(parent).or_default().insert(id.clone());
-                        }
+                    for parent in parent_and_gateway(decision) {
+                        by_parent.entry(parent).or_default().insert(id.clone());
                     }
                 }
             }
