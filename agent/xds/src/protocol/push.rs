@@ -43,6 +43,7 @@ impl XdsStream {
         for state in self.proxy.types.values_mut() {
             state.retry_due(now);
         }
+        self.proxy.retry_users_of_dropped_secrets();
         self.follow_startup(now);
         self.follow_metadata(now);
 

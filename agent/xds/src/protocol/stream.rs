@@ -385,10 +385,12 @@ impl XdsStream {
                 state.resend(name);
             }
         } else if !removed.is_empty() {
-            state.forget(&removed.into_iter().collect());
+            let removed = removed.into_iter().collect();
             if kind == ResourceType::Secret {
+                state.note_dropped_secrets(&removed);
                 state.retry_rejected_secrets();
             }
+            state.forget(&removed);
         }
 
         if wildcard_began && let Some(table) = table {

@@ -339,6 +339,28 @@ fn a_rejected_secret_is_sent_again_when_another_secret_is_corrected_or_no_longer
     assert!(!client.stream.is_rejecting(Secret));
 }
 
+/// Only the preload listener had subscribed to the secret.
+#[test]
+fn listener_that_was_rejected_for_a_secret_is_sent_again_when_that_changes_without_a_subscription() {
+    for is_corrected_before_the_reply in [false, true] {
+        let mut client = settled(XdsVariant::Delta, &["listener l 1", "secret s 1"]);
+        client.subscribe(Secret, &["s"]);
+        client.nack(Secret, "bad certificate");
+        assert_eq!(client.publish(&["listener l 2 s", "secret s 1"]), ["listener +l"]);
+        assert_eq!(client.change(Secret, &[], &["s"]), NONE);
+
+        let corrected = ["listener l 2 s", "secret s 2"];
+        if is_corrected_before_the_reply {
+            assert_eq!(client.publish(&corrected), NONE);
+            assert_eq!(client.nack(Listener, "bad certificate"), ["listener +l"]);
+        } else {
+            assert_eq!(client.nack(Listener, "bad certificate"), NONE);
+            assert_eq!(client.publish(&corrected), ["listener +l"]);
+        }
+        assert_eq!(client.nack(Listener, "another fault"), NONE);
+    }
+}
+
 /// A secret stays as long as a listener uses it whose replacement was rejected.
 #[test]
 fn a_rejected_listener_keeps_its_secrets() {

@@ -149,6 +149,8 @@ pub(crate) struct TypeState {
     pub(crate) last_nonce: String,
     /// Whether the proxy has rejected a response, and may have stored it all the same.
     pub(crate) has_stored_rejected: bool,
+    /// The rejected versions of the secrets that the proxy no longer subscribes to, by name.
+    pub(crate) dropped_rejections: BTreeMap<Arc<str>, u64>,
 }
 
 /// Why the proxy keeps a resource that the snapshot no longer has.

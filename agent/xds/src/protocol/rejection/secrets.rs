@@ -4,6 +4,7 @@
 //! has the rejected secret. It rejects each new listener or cluster that uses it, and acknowledges the same secret without
 //! looking at it again.
 
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 
@@ -16,27 +17,55 @@ use crate::protocol::proxy::ProxyState;
 use crate::protocol::proxy::known::KnownResource;
 use crate::protocol::proxy::type_state::{ResendPolicy, SentChange, TypeState};
 
+/// The types of the resources that use secrets.
+const USER_KINDS: [ResourceType; 2] = [ResourceType::Listener, ResourceType::Cluster];
+
 impl ProxyState {
     /// Retries what may have been rejected because of something that the `accepted` changes of `kind` have replaced.
     pub(in crate::protocol) fn retry_after_ack(&mut self, kind: ResourceType, accepted: &[SentChange]) {
-        let Some(snapshot) = &self.snapshot else { return };
         match kind {
             ResourceType::Listener | ResourceType::Cluster => {}
             ResourceType::Secret if !accepted.is_empty() => {
-                for user_kind in [ResourceType::Listener, ResourceType::Cluster] {
-                    let Some(users) = self.types.get_mut(&user_kind) else {
-                        continue;
-                    };
-                    users.retry_rejected(|name| {
-                        let user = snapshot.table.of(user_kind).get(name);
-                        user.is_some_and(|user| accepted.iter().any(|secret| may_mention(&user.body, &secret.name)))
-                    });
-                }
+                let names: Vec<_> = accepted.iter().map(|secret| Arc::clone(&secret.name)).collect();
+                self.retry_users_of(&names);
             }
             ResourceType::Secret | ResourceType::Endpoints | ResourceType::Route | ResourceType::Runtime => return,
         }
         if let Some(secrets) = self.types.get_mut(&ResourceType::Secret) {
             secrets.retry_rejected_secrets();
+        }
+    }
+
+    /// Retries the users of the rejected secrets that have changed since the proxy unsubscribed from them. The proxy gets
+    /// such a secret only after one of its users.
+    pub(in crate::protocol) fn retry_users_of_dropped_secrets(&mut self) {
+        // The rejection of a user may still be on its way.
+        let awaits_reply = |kind| self.types.get(kind).is_some_and(|users| !users.in_flight.is_empty());
+        if USER_KINDS.iter().any(awaits_reply) {
+            return;
+        }
+        let (Some(snapshot), Some(secrets)) = (&self.snapshot, self.types.get_mut(&ResourceType::Secret)) else {
+            return;
+        };
+        let wanted = snapshot.table.of(ResourceType::Secret);
+        let has_changed =
+            |name: &Arc<str>, version: &mut u64| wanted.get(name).is_none_or(|now| now.version != *version);
+        let changed = secrets.dropped_rejections.extract_if(.., has_changed);
+        let names: Vec<_> = changed.map(|(name, _)| name).collect();
+        self.retry_users_of(&names);
+    }
+
+    /// Retries the rejected listeners and clusters that use one of these `secrets`.
+    fn retry_users_of(&mut self, secrets: &[Arc<str>]) {
+        let Some(snapshot) = &self.snapshot else { return };
+        for kind in USER_KINDS {
+            let Some(users) = self.types.get_mut(&kind) else {
+                continue;
+            };
+            users.retry_rejected(|name| {
+                let user = snapshot.table.of(kind).get(name);
+                user.is_some_and(|user| secrets.iter().any(|secret| may_mention(&user.body, secret)))
+            });
         }
     }
 
@@ -50,6 +79,15 @@ impl ProxyState {
 }
 
 impl TypeState {
+    /// Remembers the rejected versions of the secrets with these `names`, from which the proxy unsubscribes.
+    pub(in crate::protocol) fn note_dropped_secrets(&mut self, names: &BTreeSet<Arc<str>>) {
+        for name in names {
+            if let Some(rejected) = self.rejected.get(name) {
+                self.dropped_rejections.insert(Arc::clone(name), rejected.version);
+            }
+        }
+    }
+
     /// Call it when TLS settings or another secret have changed or are gone. A valid secret is rejected as long as it
     /// shares a filter chain with an invalid one, even a chain that drains.
     pub(in crate::protocol) fn retry_rejected_secrets(&mut self) {
