@@ -262,7 +262,7 @@ conformance: ## Run the Gateway API conformance tests ([PROFILES=…] [TESTS=…
 ##@ Tests of a release
 .PHONY: released-api test-release test-krew test-arm64 check-platforms test-docs
 
-RELEASED_COMMIT ?= 2005699eeda743bade4afdd7a0e5a1048c0e1bcd
+RELEASED_COMMIT ?= 2a51a0a1a4be54a60d15be53f7e9689be0bfe0d5
 released-api: ## Test that gateway-shared keeps the API of the released commit ([RELEASED_COMMIT=REVISION])
 	python3 hack/test_released_api.py
 	hack/released_api.py gateway-shared $(RELEASED_COMMIT)

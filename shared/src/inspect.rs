@@ -1,92 +1,100 @@
 //! The released paths below `inspect`.
 
-pub use gateway_inspect::{access_log, trends};
-pub use gateway_inspect::{representation, stat_names, timeline};
+#[doc(hidden)]
+pub use crate::released::modules::inspect_behind as behind;
+
+pub mod access_log {
+    pub use gateway_inspect::access_log::{
+        AccessLogFormat, AccessLogReader, AccessLogRequest, AccessLogSetup, LogCoverage, LogSelection, by_path,
+    };
+}
 
 pub mod admin {
-    pub use gateway_evidence::admin::*;
 
     pub mod clusters {
-        pub use gateway_evidence::admin::clusters::*;
+        pub use gateway_evidence::admin::clusters::{ClusterStatuses, EndpointCounters};
 
-        #[deprecated]
         #[doc(hidden)]
-        pub type Counts = EndpointCounters;
-        #[deprecated]
-        #[doc(hidden)]
-        pub type Statuses = ClusterStatuses;
+        pub use crate::released::names::inspect_admin_clusters::{Counts, Statuses};
     }
 
     pub mod config_dump {
-        pub use gateway_evidence::admin::config_dump::*;
+        pub use gateway_evidence::admin::config_dump::{
+            ALL_ROUTES, CLUSTER_UPDATE_TIMES, ConfigDump, LISTENERS, LISTENERS_BY_NAME, ROUTE_VERSIONS, ROUTES,
+            ROUTES_BY_NAME, WARMING_CLUSTERS, admin_facts, requests,
+        };
 
-        #[deprecated]
         #[doc(hidden)]
-        pub type Dump = ConfigDump;
-        #[deprecated]
-        #[doc(hidden)]
-        pub use self::CLUSTER_UPDATE_TIMES as MADE;
-        #[deprecated]
-        #[doc(hidden)]
-        pub use self::admin_facts as facts;
+        pub use crate::released::names::inspect_admin_config_dump::{Dump, MADE, facts};
+    }
+
+    pub mod load {
+        pub use gateway_evidence::admin::load::{ClusterLoad, ClusterStats, LastingLoad, MIN_WAITING, STAT_NAMES};
+    }
+
+    pub mod responses {
+        pub use gateway_envoy_process::responses::{is_empty_dump, stat_value};
+    }
+
+    pub mod stats {
+        pub use gateway_envoy_process::stats::{StatType, gauge_path, json_path, text_path};
     }
 }
 
-#[deprecated]
-#[doc(hidden)]
-pub mod behind {
-    pub use gateway_inspect::stat_names::*;
-
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Names = ClusterStatNames;
-}
-
 pub mod levels {
-    pub use gateway_inspect::levels::*;
+    pub use gateway_inspect::levels::{LEVELS, LogLevelList, ProxyLevels, configured, overridden_loggers, requests};
 
-    #[deprecated]
     #[doc(hidden)]
-    pub use self::overridden_loggers as others;
+    pub use crate::released::names::inspect_levels::others;
 }
 
 pub mod parts {
-    pub use gateway_inspect::parts::*;
+    pub use gateway_inspect::parts::{ResourcePart, parts};
 
-    #[deprecated]
     #[doc(hidden)]
-    pub type Part = ResourcePart;
+    pub use crate::released::names::inspect_parts::Part;
+}
+
+pub mod representation {
+    pub use gateway_inspect::representation::{of_fleets, representation};
 }
 
 pub mod resources {
-    pub use gateway_inspect::resources::*;
+    pub use gateway_inspect::resources::{
+        Difference, ProxyResource, ResourceItem, ResourceList, ResourceState, compare_with_proxies, compare_with_sent,
+        leaves, served,
+    };
 
-    #[deprecated]
     #[doc(hidden)]
-    pub type Had = ProxyResource;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Held = ResourceItem;
-    #[deprecated]
-    #[doc(hidden)]
-    pub use self::ResourceState as HeldState;
-    #[deprecated]
-    #[doc(hidden)]
-    pub use self::compare_with_proxies as held;
+    pub use crate::released::names::inspect_resources::{Had, Held, HeldState, held};
 }
 
-/// Traffic statistics.
-pub mod traffic {
-    pub use gateway_evidence::traffic_counts::Counts;
-    pub use gateway_inspect::traffic::*;
+pub mod stat_names {
+    pub use gateway_inspect::stat_names::{
+        ClusterStatNames, EnvoyStats, backends, failures_without_5xx, with_shared_requests,
+    };
+}
 
-    #[deprecated]
+pub mod timeline {
+    pub use crate::released::inspect::{Incident, Timeline, timeline, traffic_rows};
+    pub use gateway_inspect::timeline::{
+        IncidentKind, MeanTime, Observation, ObservationQuery, ObservationState, ObservedPeriod, ObservedResult,
+        OutcomeCount, RowKind, TimelineEvent, TimelineQuery, TimelineRow, TimelineScope, TrafficSeries, TrafficStep,
+        TrafficTotals, observe,
+    };
+}
+
+pub mod traffic {
+    pub use crate::released::inspect::Traffic;
+    pub use gateway_evidence::traffic_counts::Counts;
+    pub use gateway_inspect::traffic::{
+        Flow, Latency, PathFlow, ProxySample, Sample, Series, TrafficPoint, Unit, UnresponsiveProxy, per_second, share,
+    };
+
     #[doc(hidden)]
-    pub type Counted = ProxySample;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Place = TrafficPoint;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Silent = UnresponsiveProxy;
+    pub use crate::released::names::inspect_traffic::{Counted, Place, Silent};
+}
+
+pub mod trends {
+    pub use crate::released::inspect::{Trends, totals};
 }

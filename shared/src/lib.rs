@@ -1,39 +1,60 @@
-//! The released Rust API of the pure core, for programs outside this workspace. It re-exports the crates below `shared/`
-//! under stable paths, and keeps the earlier names of renamed items. `make released-api` checks that none is lost.
+//! The released Rust API of the pure core, for programs outside this workspace. It lists each item that is promised, under a
+//! stable path. `make released-api` checks that none is lost.
 //!
 //! The workspace itself imports the crates that define the items.
 
 #![expect(missing_docs, reason = "the modules only repeat those of the other crates")]
+#![expect(deprecated, reason = "it exports the deprecated items")]
 
 pub mod api;
-pub mod assumed;
+pub mod convert;
 pub mod infra;
 pub mod inspect;
 pub mod install;
 pub mod ir;
 pub mod pipeline;
 pub mod preview;
-pub mod reading;
+pub mod proto;
 pub mod redaction;
+mod released;
 pub mod reports;
 pub mod resources;
 pub mod trace;
 pub mod translate;
 pub mod xds;
 
-pub use gateway_convert as convert;
-pub use gateway_documents::{archive_headers, similar, yaml};
+pub use crate::api::{config, diagnostic, extension_server, isolation, names, status};
+pub use crate::ir::{merge, values};
+pub use crate::resources::{crds, schema};
 
-pub mod proto {
-    pub use gateway_proto::*;
+#[doc(hidden)]
+pub use crate::released::names::root::{explain, gatewayapi};
 
-    #[expect(hidden_glob_reexports, reason = "not released")]
-    mod request_log {}
+pub mod archive_headers {
+    pub use gateway_documents::archive_headers::HeaderLimit;
 }
 
-pub use self::api::{config, diagnostic, extension_server, isolation, names, status};
-pub use self::ir::{merge, values};
-pub use self::resources::{crds, schema};
-#[deprecated]
-#[doc(hidden)]
-pub use self::{reports as explain, translate as gatewayapi};
+pub mod similar {
+    pub use gateway_documents::similar::{max_distance, similar};
+}
+
+pub mod yaml {
+    pub use gateway_documents::yaml::{Budget, Error, FILE_BYTES, Limit, check_json, documents, embedded, file};
+}
+
+pub mod reading {
+    pub use gateway_documents::reading::{ReadError, ReadErrorKind, field_names, read, read_with_unknown_fields};
+
+    #[doc(hidden)]
+    pub use crate::released::names::reading::read_noting;
+}
+
+pub mod assumed {
+    pub use gateway_evidence::assumed::{
+        ASSUMED_ADDRESS, READY_PODS, add_stand_ins, assume_oidc_hmac_secret, assume_ready_endpoints,
+        placeholder_endpoint_slice,
+    };
+
+    #[doc(hidden)]
+    pub use crate::released::names::assumed::{cookie_key, ready_pods};
+}

@@ -1,15 +1,6 @@
-//! `gateway-pipeline`, with the earlier names of renamed items.
+//! The released paths below `pipeline`.
 
-pub use gateway_pipeline::*;
-
-#[expect(hidden_glob_reexports, reason = "not released")]
-mod drains {}
-#[expect(hidden_glob_reexports, reason = "not released")]
-mod endpoints {}
+pub use gateway_pipeline::{Cache, HeldBack, PipelineOutput, Snapshot, run, run_for_proxies};
 
 #[doc(hidden)]
-pub use crate::pipeline as aliases;
-
-#[deprecated]
-#[doc(hidden)]
-pub type Outcome = PipelineOutput;
+pub use crate::released::names::pipeline::{Outcome, aliases};

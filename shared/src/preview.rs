@@ -1,24 +1,30 @@
 //! The released paths below `preview`.
 
-pub use gateway_offline::revisions;
-pub use gateway_preview::{access, preview, preview_with, same_mistake, with_assumed_fetches};
+pub use crate::released::preview::{preview, preview_with};
+pub use gateway_preview::with_assumed_fetches;
+
+pub mod access {
+    pub use gateway_preview::access::{AccessChange, AccessEffect, Protection, changes};
+}
 
 pub mod report {
-    pub use gateway_preview::report::*;
+    pub use crate::released::preview::{Preview, PreviewFinding};
+    pub use gateway_api::names::SUPPRESS;
+    pub use gateway_preview::report::{
+        AppliedObject, ChangeKind, CheckedCluster, Coverage, FieldChange, FindingState, IN_CLUSTER, Migration,
+        PreviewOutcome, RequestChange, ResourceChange, StatusChange, Suppression, UncheckedFiles, UncomparedFiles,
+    };
 
-    #[deprecated]
     #[doc(hidden)]
-    pub type Applied = AppliedObject;
-    #[deprecated]
-    #[doc(hidden)]
-    pub use self::ChangeKind as Change;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Ending = PreviewOutcome;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Field = FieldChange;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Judged = PreviewFinding;
+    pub use crate::released::names::preview_report::{Applied, Change, Ending, Field, Judged};
+}
+
+pub mod revisions {
+    pub use crate::released::preview::{compare, compare_with_flags};
+    pub use gateway_offline::revisions::Revision;
+}
+
+pub mod same_mistake {
+    pub use crate::released::preview::join;
+    pub use gateway_preview::same_mistake::ALSO;
 }

@@ -1,88 +1,57 @@
-//! `gateway-resources`, with the earlier names of renamed items.
+//! The released paths below `resources`.
 
-pub use gateway_resources::*;
+pub use gateway_resources::{
+    Kind, LookupKey, LookupKind, OWNER_LABELS, RawObjects, Resources, ServiceOwner, TableChange,
+};
 
 #[doc(hidden)]
-pub use crate::resources as aliases;
+pub use crate::released::modules::resources_questions as questions;
+#[doc(hidden)]
+pub use crate::released::names::resources::{Change, Read, ReadKind, aliases};
 
-#[deprecated]
-#[doc(hidden)]
-pub type Change<'a, T> = TableChange<'a, T>;
-#[deprecated]
-#[doc(hidden)]
-pub type Read = LookupKey;
-#[deprecated]
-#[doc(hidden)]
-pub use self::LookupKind as ReadKind;
+pub mod crds {
+    pub use gateway_resources::crds::{VERSION, VERSION_ANNOTATION, all, schema_of};
+}
 
 pub mod decode {
-    pub use gateway_resources::decode::*;
+    pub use gateway_resources::decode::{
+        ConfigExtras, DecodedConfig, DecodedFile, DecodedObject, FoundConfig, ManifestFinding, ObjectDecodeError,
+        YamlDocument, applied, bytes, config, documents, files, manifests, object, plain, text,
+    };
 
-    #[deprecated]
     #[doc(hidden)]
-    pub type Decoded = DecodedFile;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Document<'a> = YamlDocument<'a>;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Finding = ManifestFinding;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Fault = ObjectDecodeError;
+    pub use crate::released::names::resources_decode::{Decoded, Document, Fault, Finding};
+}
+
+pub mod envoy_versions {
+    pub use gateway_resources::envoy_versions::OlderProxies;
 }
 
 pub mod externals {
-    pub use gateway_resources::externals::*;
+    pub use gateway_resources::externals::{Externals, FetchRequests, FetchResult, OidcEndpoints, WasmModule};
 
-    #[deprecated]
     #[doc(hidden)]
-    pub type Answer<T> = FetchResult<T>;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Endpoints = OidcEndpoints;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Module = WasmModule;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Wanted = FetchRequests;
+    pub use crate::released::names::resources_externals::{Answer, Endpoints, Module, Wanted};
 }
 
-#[deprecated]
-#[doc(hidden)]
-pub mod questions {
-    pub use gateway_resources::fetch_requests::*;
+pub mod fetch_requests {
+    pub use gateway_resources::fetch_requests::{Issuer, ModuleSource, OCI_SCHEME, RegistryCredentials, image_url};
+}
 
-    #[deprecated]
-    #[doc(hidden)]
-    pub use self::OCI_SCHEME as IMAGE;
-    #[deprecated]
-    #[doc(hidden)]
-    pub use self::RegistryCredentials as Login;
+pub mod reference_finder {
+    pub use gateway_resources::reference_finder::{Reference, ReferenceMatching};
 }
 
 pub mod references {
-    pub use gateway_resources::references::*;
+    pub use gateway_resources::references::{referenced_by_manifest, referenced_by_object, referenced_by_value};
 
-    #[deprecated]
     #[doc(hidden)]
-    pub use self::referenced_by_manifest as named_in;
-    #[deprecated]
-    #[doc(hidden)]
-    pub use self::referenced_by_object as named_by;
-    #[deprecated]
-    #[doc(hidden)]
-    pub use self::referenced_by_value as named_at;
+    pub use crate::released::names::resources_references::{named_at, named_by, named_in};
 }
 
 pub mod schema {
-    pub use gateway_resources::schema::*;
+    pub use gateway_resources::schema::{AdmissionResult, CrdSchema, FieldError, Suggestion};
 
-    #[deprecated]
     #[doc(hidden)]
-    pub type Admitted = AdmissionResult;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Definition = CrdSchema;
+    pub use crate::released::names::resources_schema::{Admitted, Definition};
 }

@@ -1,73 +1,57 @@
 //! The released paths below `trace`.
 
-pub use gateway_inspect::serving;
-pub use gateway_trace::{AmbiguousGateway, gateways_to_tell_by_address, predict, request, trace};
+pub use crate::released::trace::{predict, trace};
+pub use gateway_trace::{AmbiguousGateway, gateways_to_tell_by_address};
 
-#[deprecated]
 #[doc(hidden)]
-pub use self::AmbiguousGateway as Unclear;
+pub use crate::released::names::trace::Unclear;
 
-/// How far a trace without an agent describes the running proxies.
 pub mod direct {
-    pub use gateway_offline::cluster::trace::*;
+    pub use crate::released::trace::with_uncertainty;
 
-    #[deprecated]
     #[doc(hidden)]
-    pub use self::with_uncertainty as qualified;
+    pub use crate::released::names::trace_direct::qualified;
 }
 
 pub mod journey {
-    pub use gateway_inspect::journey::*;
+    pub use gateway_inspect::journey::{Journey, Propagation, ProxyArrival, RecordedChange, Step};
 
-    #[deprecated]
     #[doc(hidden)]
-    pub type Noted = RecordedChange;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Reached = ProxyArrival;
+    pub use crate::released::names::trace_journey::{Noted, Reached};
 }
 
 pub mod live {
-    pub use gateway_trace::live::*;
+    pub use crate::released::trace::{with_address_failure, with_address_result, with_probe_results, with_results};
+    pub use gateway_trace::live::{
+        AddressFailure, LiveProbe, LiveTarget, ProbeResult, ProxyResult, Reply, check_sendable, target,
+    };
 
-    #[deprecated]
     #[doc(hidden)]
-    pub use self::LiveProbe as Probe;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Target = LiveTarget;
+    pub use crate::released::names::trace_live::{Probe, Target};
 
     pub mod access_log {
-        pub use gateway_trace::live::access_log::*;
+        pub use gateway_trace::live::access_log::{AccessLog, AccessLogEntry};
 
-        #[deprecated]
         #[doc(hidden)]
-        pub use self::AccessLogEntry as Entry;
+        pub use crate::released::names::trace_live_access_log::Entry;
     }
 }
 
 pub mod report {
-    pub use gateway_trace::report::*;
+    pub use crate::released::trace::Trace;
+    pub use gateway_trace::report::{
+        ExpectedResponse, FilterStep, Flag, HostResolution, LiveResult, LoggedRequest, Rating, Requirement,
+        RequirementKind, Response, RouteCandidate, ServedChain, TracedBackend, UpstreamRequest,
+    };
 
-    #[deprecated]
     #[doc(hidden)]
-    pub type Answer = ExpectedResponse;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Backend = TracedBackend;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Considered = RouteCandidate;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Logged = LoggedRequest;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Observed = LiveResult;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Sent = UpstreamRequest;
-    #[deprecated]
-    #[doc(hidden)]
-    pub type Treatment = FilterStep;
+    pub use crate::released::names::trace_report::{Answer, Backend, Considered, Logged, Observed, Sent, Treatment};
+}
+
+pub mod request {
+    pub use gateway_trace::request::{Protocol, Request};
+}
+
+pub mod serving {
+    pub use gateway_inspect::serving::Publication;
 }

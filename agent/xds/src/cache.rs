@@ -11,7 +11,7 @@ use gateway_xds::filter_slots::{Renewals, SlotPlan, with_renewals};
 use gateway_xds::kept_names::KeptNames;
 use gateway_xds::message::decode::may_mention;
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResources};
-use gateway_xds::{MetadataScope, WireCache, with_plain_names, without_content_hash};
+use gateway_xds::{MetadataScope, UsualName, WireCache, with_plain_names};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -19,7 +19,7 @@ use crate::protocol::references::mentioned;
 
 /// What one fleet is served, from one publication until the next.
 #[derive(Debug)]
-pub struct Snapshot {
+pub struct ServedSnapshot {
     /// The IR key of the fleet.
     pub ir_key: Arc<str>,
     /// The hash of the content, shortened for display ([`XdsResources::version`]).
@@ -96,7 +96,7 @@ pub(crate) type MetadataWire = Arc<Mutex<WireCache>>;
 /// Names of resources, shared between streams.
 pub type Names = Arc<[Arc<str>]>;
 
-impl Snapshot {
+impl ServedSnapshot {
     /// The snapshot of `table` for the fleet `ir_key`.
     pub fn new(ir_key: Arc<str>, table: Arc<XdsResources>, published_at: SystemTime) -> Self {
         Self {
@@ -126,7 +126,7 @@ impl Snapshot {
             let mut sources = XdsResources::clone(&self.metadata.translated);
             let lacks_filter_hash = |sent: &Arc<Resource>| {
                 let translated = self.metadata.translated.of(ResourceType::Route);
-                translated.get(without_content_hash(&sent.name)).is_none()
+                translated.get(UsualName::of(&sent.name).as_str()).is_none()
             };
             if self.table.of(ResourceType::Route).iter().any(lacks_filter_hash) {
                 sources = with_plain_names(&sources);
@@ -134,7 +134,7 @@ impl Snapshot {
             let mut annotated = XdsResources::default();
             for kind in ResourceType::ALL {
                 for sent in self.table.of(kind).iter() {
-                    let translated = sources.of(kind).get(without_content_hash(&sent.name));
+                    let translated = sources.of(kind).get(UsualName::of(&sent.name).as_str());
                     annotated.of_mut(kind).insert(Arc::new(Resource {
                         version: sent.version,
                         ..Resource::clone(translated.unwrap_or(sent))
@@ -253,7 +253,7 @@ impl Snapshot {
         let clusters = self.table.of(ResourceType::Cluster);
         let found = references.entry((kind, Arc::clone(name))).or_insert_with(|| {
             let users: Vec<_> = if kind == ResourceType::Endpoints {
-                clusters.by_usual_name(without_content_hash(name)).collect()
+                clusters.with_usual_name(UsualName::of(name)).collect()
             } else {
                 clusters
                     .iter()
@@ -302,13 +302,13 @@ pub struct SnapshotCache {
 
 #[derive(Debug)]
 struct FleetEntry {
-    sender: watch::Sender<Option<Arc<Snapshot>>>,
+    sender: watch::Sender<Option<Arc<ServedSnapshot>>>,
     /// False when the key was removed (or never published) and only its followers keep the fleet alive.
     live: bool,
 }
 
 /// One reader's view of one key: `None` until the first snapshot, afterwards the latest one.
-pub type SnapshotWatch = watch::Receiver<Option<Arc<Snapshot>>>;
+pub type SnapshotWatch = watch::Receiver<Option<Arc<ServedSnapshot>>>;
 
 impl SnapshotCache {
     /// An empty cache.
@@ -318,11 +318,11 @@ impl SnapshotCache {
 
     /// Replaces the snapshot of `ir_key`, if `table` differs from it; `at` is the time of publication.
     pub fn publish(&self, ir_key: &Arc<str>, table: Arc<XdsResources>, at: SystemTime) -> PublishResult {
-        self.publish_snapshot(Snapshot::new(Arc::clone(ir_key), table, at))
+        self.publish_snapshot(ServedSnapshot::new(Arc::clone(ir_key), table, at))
     }
 
     /// Replaces the snapshot of a fleet, if `snapshot` differs from it.
-    pub fn publish_snapshot(&self, mut snapshot: Snapshot) -> PublishResult {
+    pub fn publish_snapshot(&self, mut snapshot: ServedSnapshot) -> PublishResult {
         self.with_fleets(|fleets| {
             let fleet = fleets
                 .entry(Arc::clone(&snapshot.ir_key))
@@ -358,7 +358,7 @@ impl SnapshotCache {
             if fleet.sender.receiver_count() == 0 {
                 fleets.remove(ir_key);
             } else if was_live {
-                let empty = Snapshot::new(Arc::from(ir_key), Arc::new(XdsResources::default()), at);
+                let empty = ServedSnapshot::new(Arc::from(ir_key), Arc::new(XdsResources::default()), at);
                 fleet.sender.send_replace(Some(Arc::new(empty)));
             }
             was_live
@@ -366,7 +366,7 @@ impl SnapshotCache {
     }
 
     /// The current snapshot of `ir_key`.
-    pub fn get(&self, ir_key: &str) -> Option<Arc<Snapshot>> {
+    pub fn get(&self, ir_key: &str) -> Option<Arc<ServedSnapshot>> {
         self.with_fleets(|fleets| {
             fleets
                 .get(ir_key)
@@ -422,7 +422,7 @@ impl FleetEntry {
         }
     }
 
-    fn snapshot(&self) -> Option<Arc<Snapshot>> {
+    fn snapshot(&self) -> Option<Arc<ServedSnapshot>> {
         self.sender.borrow().clone()
     }
 }
@@ -469,9 +469,9 @@ mod tests {
         let cache = SnapshotCache::new();
         let old = Some(EnvoyVersion::OLDEST);
         let new = Some(EnvoyVersion::DEFAULT);
-        let snapshot = |envoy, body| Snapshot {
+        let snapshot = |envoy, body| ServedSnapshot {
             envoy,
-            ..Snapshot::new(key(), table(body), AT)
+            ..ServedSnapshot::new(key(), table(body), AT)
         };
         cache.publish_snapshot(snapshot(new, b"1"));
         let mut follower = cache.follow(&key());
@@ -493,7 +493,7 @@ mod tests {
     fn change_of_unsent_metadata_reaches_reports_and_keeps_all_versions() {
         let cache = SnapshotCache::new();
         let publish = |translated, at| {
-            let mut snapshot = Snapshot::new(key(), table(b"1"), at);
+            let mut snapshot = ServedSnapshot::new(key(), table(b"1"), at);
             snapshot.metadata.translated = table(translated);
             cache.publish_snapshot(snapshot)
         };
@@ -518,7 +518,7 @@ mod tests {
 
     #[test]
     fn reports_have_the_acknowledged_version_of_routes_that_share_a_usual_name() {
-        let mut snapshot = Snapshot::new(key(), with_routes(&["r~~00000000000a", "r~~00000000000b"]), AT);
+        let mut snapshot = ServedSnapshot::new(key(), with_routes(&["r~~00000000000a", "r~~00000000000b"]), AT);
         snapshot.metadata.translated = with_routes(&["r"]);
         assert!(snapshot.annotated().has_versions_of(&snapshot.table));
         assert_eq!(snapshot.annotated().of(ResourceType::Route).len(), 1);
@@ -526,7 +526,7 @@ mod tests {
 
     #[test]
     fn reports_have_the_plain_name_of_routes_that_are_sent_with_it() {
-        let mut snapshot = Snapshot::new(key(), with_routes(&["r"]), AT);
+        let mut snapshot = ServedSnapshot::new(key(), with_routes(&["r"]), AT);
         snapshot.metadata.translated = with_routes(&["r~0123abcd"]);
         assert_eq!(snapshot.annotated(), &*snapshot.table);
     }
@@ -543,9 +543,15 @@ mod tests {
             cache.publish(&key(), Arc::new(resources), AT);
             cache.get(&key()).unwrap()
         };
-        let rewritten = |snapshot: &Snapshot| {
+        let rewritten = |snapshot: &ServedSnapshot| {
             let table = snapshot.table_with_metadata();
-            Arc::clone(table.of(ResourceType::Cluster).by_usual_name(CLUSTER).next().unwrap())
+            Arc::clone(
+                table
+                    .of(ResourceType::Cluster)
+                    .with_usual_name(UsualName::of(CLUSTER))
+                    .next()
+                    .unwrap(),
+            )
         };
 
         let first = publish(b"\x0a\x011");

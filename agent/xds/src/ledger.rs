@@ -23,7 +23,7 @@ pub struct NodeDelivery {
     pub delta: bool,
     /// Why it gets no filter slots even if its fleet has them, worded to follow "with".
     pub without_slots: Option<&'static str>,
-    /// The version of the snapshot its streams work towards ([`super::cache::Snapshot::version`]); `None`: it waits for
+    /// The version of the snapshot its streams work towards ([`super::cache::ServedSnapshot::version`]); `None`: it waits for
     /// one.
     pub snapshot: Option<String>,
     /// The delivery state by type. A type it never requested is absent.

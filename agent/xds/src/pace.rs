@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 
 use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, LocalityLbEndpoints};
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{Secret, secret};
+use gateway_xds::UsualName;
 use gateway_xds::message::decode::may_mention;
 use gateway_xds::table::{Resource, ResourceType, XdsResourceChange, XdsResources};
-use gateway_xds::without_content_hash;
 use prost::Message as _;
 
-use super::cache::Snapshot;
+use super::cache::ServedSnapshot;
 use crate::protocol::push::Push;
 use crate::protocol::stream::XdsStream;
 
@@ -37,7 +37,7 @@ pub(crate) const MAX_DELAY: Duration = Duration::from_secs(3);
 #[derive(Debug, Default)]
 pub(crate) struct Pacer {
     /// The snapshot that the stream works on.
-    released: Option<Arc<Snapshot>>,
+    released: Option<Arc<ServedSnapshot>>,
     /// A newer snapshot that has to wait.
     delayed: Option<DelayedSnapshot>,
     /// When a paced type last changed.
@@ -52,14 +52,14 @@ pub(crate) struct Pacer {
 
 #[derive(Debug)]
 struct DelayedSnapshot {
-    snapshot: Arc<Snapshot>,
+    snapshot: Arc<ServedSnapshot>,
     /// When its oldest change has waited for [`MAX_DELAY`].
     deadline: Instant,
 }
 
 impl Pacer {
     /// Gives `stream` the fleet's new snapshot, or as much of it as doesn't have to wait.
-    pub(crate) fn on_snapshot(&mut self, stream: &mut XdsStream, snapshot: Arc<Snapshot>, now: Instant) {
+    pub(crate) fn on_snapshot(&mut self, stream: &mut XdsStream, snapshot: Arc<ServedSnapshot>, now: Instant) {
         let Some(released) = self.released.clone() else {
             self.release(stream, snapshot, now);
             return;
@@ -135,7 +135,7 @@ impl Pacer {
         pause_end.unwrap_or(now).min(deadline)
     }
 
-    fn release(&mut self, stream: &mut XdsStream, snapshot: Arc<Snapshot>, now: Instant) {
+    fn release(&mut self, stream: &mut XdsStream, snapshot: Arc<ServedSnapshot>, now: Instant) {
         // The first snapshot is no change, and its cost says nothing about that of one.
         if let Some(released) = self.released.replace(Arc::clone(&snapshot))
             && differs_in_paced_types(&released, &snapshot)
@@ -154,14 +154,14 @@ impl Pacer {
     }
 }
 
-fn differs_in_paced_types(old: &Snapshot, new: &Snapshot) -> bool {
+fn differs_in_paced_types(old: &ServedSnapshot, new: &ServedSnapshot) -> bool {
     PACED_TYPES
         .into_iter()
         .any(|kind| old.table.of(kind).version_info() != new.table.of(kind).version_info())
 }
 
 /// `released` with the new secrets and endpoints of `latest`; `None` if there are none that can go ahead.
-pub(crate) fn with_urgent_changes(released: &Snapshot, latest: &Snapshot) -> Option<Snapshot> {
+pub(crate) fn with_urgent_changes(released: &ServedSnapshot, latest: &ServedSnapshot) -> Option<ServedSnapshot> {
     let mut table = XdsResources::clone(&released.table);
     let mut translated = XdsResources::clone(&released.metadata.translated);
     for kind in [ResourceType::Endpoints, ResourceType::Secret] {
@@ -174,7 +174,7 @@ pub(crate) fn with_urgent_changes(released: &Snapshot, latest: &Snapshot) -> Opt
                     .metadata
                     .translated
                     .of(kind)
-                    .get(without_content_hash(&resource.name))
+                    .get(UsualName::of(&resource.name).as_str())
             {
                 table.of_mut(kind).insert(Arc::clone(resource));
                 translated.of_mut(kind).insert(Arc::clone(with_metadata));
@@ -188,7 +188,7 @@ pub(crate) fn with_urgent_changes(released: &Snapshot, latest: &Snapshot) -> Opt
 }
 
 /// Whether the new content of `resource` is right for the routes, clusters and listeners of `old`.
-fn can_go_ahead(old: &Snapshot, new: &Snapshot, kind: ResourceType, resource: &Resource) -> bool {
+fn can_go_ahead(old: &ServedSnapshot, new: &ServedSnapshot, kind: ResourceType, resource: &Resource) -> bool {
     if kind == ResourceType::Secret {
         !may_be_credential(resource) && !has_changed_user(old, new, &resource.name)
     } else {
@@ -206,7 +206,7 @@ fn may_be_credential(resource: &Resource) -> bool {
 }
 
 /// Whether a cluster or listener of `old` uses the secret `name`, and differs in `new`.
-fn has_changed_user(old: &Snapshot, new: &Snapshot, name: &str) -> bool {
+fn has_changed_user(old: &ServedSnapshot, new: &ServedSnapshot, name: &str) -> bool {
     for kind in [ResourceType::Cluster, ResourceType::Listener] {
         for change in new.table.of(kind).changes(old.table.of(kind)) {
             if let XdsResourceChange::Updated(before) = change
@@ -221,15 +221,15 @@ fn has_changed_user(old: &Snapshot, new: &Snapshot, name: &str) -> bool {
 
 /// Whether the endpoints `name` are for the same cluster and backends in both snapshots. An equal hash in the name
 /// doesn't prove that: the one of a TCP, TLS or UDP route leaves out the backends.
-fn keeps_its_backends(old: &Snapshot, new: &Snapshot, name: &str) -> bool {
-    let cluster_version = |snapshot: &Snapshot| Some(snapshot.table.of(ResourceType::Cluster).get(name)?.version);
+fn keeps_its_backends(old: &ServedSnapshot, new: &ServedSnapshot, name: &str) -> bool {
+    let cluster_version = |snapshot: &ServedSnapshot| Some(snapshot.table.of(ResourceType::Cluster).get(name)?.version);
     if cluster_version(old) != cluster_version(new) {
         return false;
     }
 
-    let localities = |snapshot: &Snapshot| {
+    let localities = |snapshot: &ServedSnapshot| {
         let endpoints = snapshot.metadata.translated.of(ResourceType::Endpoints);
-        let resource = endpoints.get(without_content_hash(name))?;
+        let resource = endpoints.get(UsualName::of(name).as_str())?;
         Some(ClusterLoadAssignment::decode(&*resource.body).ok()?.endpoints)
     };
     let Some(old_localities) = localities(old) else {

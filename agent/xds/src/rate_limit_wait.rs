@@ -5,22 +5,22 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
-use super::cache::Snapshot;
+use super::cache::ServedSnapshot;
 use super::pace::with_urgent_changes;
 
 /// Decides which of the fleet's snapshots a stream may have.
 #[derive(Debug, Default)]
 pub(crate) struct RateLimitWait {
     /// The newest snapshot whose wait has ended, with the urgent changes since.
-    passed: Option<Arc<Snapshot>>,
+    passed: Option<Arc<ServedSnapshot>>,
     /// The oldest one that waits. A newer one doesn't replace it, or a series of new rules would never end the wait.
-    waiting: Option<Arc<Snapshot>>,
-    latest: Option<Arc<Snapshot>>,
+    waiting: Option<Arc<ServedSnapshot>>,
+    latest: Option<Arc<ServedSnapshot>>,
 }
 
 impl RateLimitWait {
     /// What the stream may have of the fleet's new snapshot, if anything.
-    pub(crate) fn on_snapshot(&mut self, snapshot: Arc<Snapshot>) -> Option<Arc<Snapshot>> {
+    pub(crate) fn on_snapshot(&mut self, snapshot: Arc<ServedSnapshot>) -> Option<Arc<ServedSnapshot>> {
         self.latest = Some(snapshot);
         self.advance()
     }
@@ -38,7 +38,7 @@ impl RateLimitWait {
     }
 
     /// The next snapshot for the stream, if there is one.
-    pub(crate) fn advance(&mut self) -> Option<Arc<Snapshot>> {
+    pub(crate) fn advance(&mut self) -> Option<Arc<ServedSnapshot>> {
         let latest = self.latest.clone()?;
         if is_ready(&latest) {
             self.waiting = None;
@@ -62,7 +62,7 @@ impl RateLimitWait {
     }
 }
 
-fn is_ready(snapshot: &Snapshot) -> bool {
+fn is_ready(snapshot: &ServedSnapshot) -> bool {
     snapshot
         .rate_limit_wait
         .as_ref()

@@ -10,9 +10,9 @@ use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DiscoveryRequest};
 use futures::FutureExt as _;
 use gateway_agent_support::program::waiting::{sleep_until, with_jitter};
+use gateway_xds::UsualName;
 use gateway_xds::filter_slots::SLOT_TYPE_URL;
 use gateway_xds::table::ResourceType;
-use gateway_xds::without_content_hash;
 use prost::Message as _;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::{Stream as AsyncStream, StreamExt};
@@ -20,7 +20,7 @@ use tonic::Status;
 use tonic::metadata::MetadataMap;
 
 use super::authentication::ProxyAuthenticator;
-use super::cache::{Snapshot, SnapshotCache, SnapshotWatch};
+use super::cache::{ServedSnapshot, SnapshotCache, SnapshotWatch};
 use super::ledger::{HeldChange, Ledger, NackedResponse, RejectedResource, SentResponse, StreamEntry};
 use super::log_layer::{self, LogLayer, SplitRequest};
 use super::metrics::XdsMetrics;
@@ -410,7 +410,7 @@ impl<R: Request> Session<R> {
             let published = self.stream.published_resource(kind, name, rejected.version);
             resources.push(RejectedResource {
                 name: match published {
-                    Some(resource) => without_content_hash(&resource.name).into(),
+                    Some(resource) => UsualName::of(&resource.name).as_str().into(),
                     None => self.stream.usual_name(kind, name),
                 },
                 text: self.stream.with_usual_names(&rejected.text).into(),
@@ -473,7 +473,7 @@ impl<R: Request> Session<R> {
     }
 
     /// Passes a snapshot on to the state machine.
-    fn deliver(&mut self, snapshot: Arc<Snapshot>) {
+    fn deliver(&mut self, snapshot: Arc<ServedSnapshot>) {
         if self.paces_bursts {
             self.pacer.on_snapshot(&mut self.stream, snapshot, Instant::now());
         } else {

@@ -113,7 +113,7 @@ pub enum Command {
     /// List objects with their status, ranked by failed requests
     Status(status::Status),
     /// Trace a request to its backend, or a change to the proxies
-    Trace(Box<trace::Trace>),
+    Trace(Box<trace::TraceArgs>),
     /// Show the dependency graph from GatewayClasses to backends
     Graph(visual::graph::Graph),
     /// Open the read-only dashboard in a browser
@@ -131,7 +131,7 @@ pub enum Command {
     /// List the Envoy resources that proxies have loaded
     Config(inspect::config::Config),
     /// List the xDS resources that the agent serves, with versions
-    Snapshot(inspect::snapshot::Snapshot),
+    Snapshot(inspect::snapshot::SnapshotArgs),
     /// Print the intermediate representation (IR) of Gateways
     Ir(inspect::ir::Ir),
     /// Translate manifests to statuses, IR, xDS or Kubernetes objects

@@ -47,7 +47,7 @@ Examples:
 Without --live, no request is sent: the result is computed from the Envoy configuration. With --live, a real request
 reaches the backend. Methods other than GET and HEAD can change data there.
 ")]
-pub struct Trace {
+pub struct TraceArgs {
     /// URL to trace (http, https, grpc, grpcs, ws, wss, tcp, tls or udp), with an optional method before it (GET if
     /// omitted). Or TYPE/NAME, to trace changes to an object
     #[arg(value_name = "[METHOD] URL", num_args = 1..=2, required_unless_present = "cases")]

@@ -18,6 +18,7 @@ use gateway_inspect::representation::representation;
 use gateway_inspect::resources::ResourceList;
 use gateway_inspect::traffic::{Traffic, UnresponsiveProxy};
 use gateway_ir::values::regular_expression::cache::ExpressionCache;
+use gateway_legacy::AddLinks;
 use gateway_pipeline::{self as pipeline, PipelineOutput};
 use gateway_plugin_input::decoding::Configuration;
 use gateway_plugin_input::exit::{Exit, Failure};
@@ -177,7 +178,7 @@ impl SupportBundle {
 
     fn rejections(&self) -> Result<&RecordedRejections, Failure> {
         let read = self.rejections.get_or_init(|| {
-            let reports: Vec<Report> = self.document(REPORTS)?.unwrap_or_default();
+            let reports: Vec<Report> = self.answer(REPORTS)?.unwrap_or_default();
             Ok(RecordedRejections::of(&reports))
         });
         read.as_ref().map_err(Failure::clone)
@@ -342,6 +343,11 @@ impl SupportBundle {
             .ok_or_else(|| self.missing_error("traffic statistics"))
     }
 
+    /// Parses a recorded answer, which an older agent may have given.
+    fn answer<T: DeserializeOwned + AddLinks>(&self, file: &str) -> Result<Option<T>, Failure> {
+        Ok(self.document(file)?.map(T::with_links))
+    }
+
     /// The recorded report for `question`, or else one that is made from the archived objects.
     fn explain_object(
         &self,
@@ -360,6 +366,7 @@ impl SupportBundle {
             return Ok(Report {
                 became: recorded.became,
                 policies: recorded.policies,
+                quarantine: recorded.quarantine,
                 source: recorded.source,
                 ..Report::new(recorded.object, recorded.layers, *all)
             });
@@ -375,7 +382,7 @@ impl SupportBundle {
 
 impl Queries for SupportBundle {
     fn explain(&self, questions: &[ExplainQuery]) -> Result<Vec<Report>, Failure> {
-        let recorded_reports: Vec<Report> = self.document(REPORTS)?.unwrap_or_default();
+        let recorded_reports: Vec<Report> = self.answer(REPORTS)?.unwrap_or_default();
         let sources = Sources::default();
         let context = ExplainContext::new(self.outcome(), &sources, None);
         local::questions(questions, &self.configuration.settings)?
@@ -394,7 +401,7 @@ impl Queries for SupportBundle {
         let filter = self.filter(targets, namespace.as_ref(), selector)?;
         // The recorded list has only the kinds that `status` shows by default.
         let were_kinds_recorded = filter.objects.iter().all(|(kind, _)| kind.is_listed());
-        if let Some(mut status) = self.document::<GroupedStatus>(STATUS)?
+        if let Some(mut status) = self.answer::<GroupedStatus>(STATUS)?
             && were_kinds_recorded
         {
             status.list = status.list.only(&filter, &self.outcome().resources);
@@ -413,8 +420,7 @@ impl Queries for SupportBundle {
 
         // With redacted values, another route may match than the one that the cause and the fix are about.
         if !traced.redacted.is_empty() {
-            traced.cause = None;
-            traced.fix = Vec::new();
+            traced.replace_cause(None, Vec::new());
         }
         for object in &self.metadata.altered {
             if may_affect(object, &traced) {
@@ -518,7 +524,7 @@ impl Queries for SupportBundle {
             limit,
             selector,
         } = &request;
-        let recorded_graph: Option<Graph> = self.document(GRAPH)?;
+        let recorded_graph: Option<Graph> = self.answer(GRAPH)?;
         let is_unfiltered = targets.is_empty() && namespace.is_none() && selector.is_empty();
         if self.outcome().resources.is_empty() && is_unfiltered {
             return recorded_graph.ok_or_else(|| self.missing_error("a graph"));
@@ -613,6 +619,7 @@ fn copy_node_states(recorded: &Graph, graph: &mut Graph) {
             node.layer = recorded_node.layer;
             node.why = recorded_node.why.clone();
             node.code = recorded_node.code.clone();
+            node.causes.clone_from(&recorded_node.causes);
         }
     }
 }

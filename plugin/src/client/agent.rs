@@ -19,6 +19,7 @@ use gateway_inspect::levels::LogLevelList;
 use gateway_inspect::resources::ResourceList;
 use gateway_inspect::timeline::{Observation, RowKind, Timeline};
 use gateway_inspect::traffic::{Sample, UnresponsiveProxy};
+use gateway_legacy::AddLinks;
 use gateway_plugin_input::exit::{Exit, Failure, FailureCause};
 use gateway_preview::report::Preview;
 use gateway_proto::v1::agent_client::AgentClient;
@@ -91,7 +92,7 @@ impl Queries for RunningAgent<'_> {
 
     fn status(&self, request: StatusRequest) -> Result<GroupedStatus, Failure> {
         let response = self.call(|mut client| async move { client.status(request).await })?;
-        parse_response(&response.into_inner().list)
+        parse_answer(&response.into_inner().list)
     }
 
     fn status_with_partial(
@@ -111,7 +112,7 @@ impl Queries for RunningAgent<'_> {
                 tokio::time::sleep(PARTIAL_RESPONSE_DELAY).await;
                 // If the partial response fails, the full one still arrives or reports its own failure.
                 if let Ok(response) = second_client.status(partial_request).await
-                    && let Ok(list) = parse_response(&response.into_inner().list)
+                    && let Ok(list) = parse_answer(&response.into_inner().list)
                 {
                     meanwhile.borrow_mut()(list);
                 }
@@ -122,18 +123,18 @@ impl Queries for RunningAgent<'_> {
                 never = show_partial => never,
             }
         })?;
-        parse_response(&response.into_inner().list)
+        parse_answer(&response.into_inner().list)
     }
 
     fn graph(&self, request: GraphRequest) -> Result<Graph, Failure> {
         let response = self.call(|mut client| async move { client.graph(request).await })?;
-        parse_response(&response.into_inner().graph)
+        parse_answer(&response.into_inner().graph)
     }
 
     fn trace(&self, request: &Traced, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
         let message = trace_request(request, gateway)?;
         let response = self.call(|mut client| async move { client.trace(message).await })?;
-        check_traced_request(request, parse_response(&response.into_inner().trace)?)
+        check_traced_request(request, parse_answer(&response.into_inner().trace)?)
     }
 
     fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
@@ -143,7 +144,7 @@ impl Queries for RunningAgent<'_> {
         }
         let request = PreviewRequest { objects: manifests };
         let response = self.call(|mut client| async move { client.preview(request).await })?;
-        parse_response(&response.into_inner().preview)
+        parse_answer(&response.into_inner().preview)
     }
 
     fn proxies(&self, request: ProxiesRequest) -> Result<ProxyList, Failure> {
@@ -214,14 +215,14 @@ impl RunningAgent<'_> {
     }
 
     /// Like [`Self::reports`], with the field `status` in each report. An earlier agent leaves it out.
-    pub(crate) fn reports_with_status<T: DeserializeOwned>(
+    pub(crate) fn reports_with_status<T: DeserializeOwned + AddLinks>(
         &self,
         questions: &[ExplainQuery],
     ) -> Result<(Vec<T>, Freshness), Failure> {
         self.explain_as(questions, true, Some(WITH_STATUS_METADATA))
     }
 
-    fn explain_as<T: DeserializeOwned>(
+    fn explain_as<T: DeserializeOwned + AddLinks>(
         &self,
         questions: &[ExplainQuery],
         check_freshness: bool,
@@ -247,7 +248,7 @@ impl RunningAgent<'_> {
 
         let mut reports = Vec::new();
         for report in &response.reports {
-            reports.push(parse_response(report)?);
+            reports.push(parse_answer(report)?);
         }
         let freshness = match response.behind {
             Some(why) if why.is_empty() => Freshness::Current,
@@ -324,7 +325,7 @@ impl RunningAgent<'_> {
                 .await
                 .map_err(|status| self.failure_from_status(&status))
         }))?;
-        check_traced_request(request, parse_response(&response.into_inner().trace)?)
+        check_traced_request(request, parse_answer(&response.into_inner().trace)?)
     }
 
     /// Gets how an object's latest changes propagated.
@@ -666,6 +667,11 @@ async fn tunnel_channel(tunnel: tunnel::Tunnel, location: &AgentLocation) -> Res
         .connect_with_connector(connector)
         .await
         .map_err(|error| connection_failure(location, &error))
+}
+
+/// Parses a JSON response whose links an older agent only sends as text.
+fn parse_answer<T: DeserializeOwned + AddLinks>(json: &[u8]) -> Result<T, Failure> {
+    parse_response(json).map(T::with_links)
 }
 
 /// Parses a JSON response, which must be in a known version.

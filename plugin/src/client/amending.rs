@@ -3,7 +3,6 @@
 //! An amendment may change findings and append others. It neither removes nor reorders them.
 
 use gateway_findings::report::{Finding, Layer, Severity, Verdict};
-use gateway_trace::deciding;
 use gateway_trace::report::Trace;
 
 /// Applies `amend` to the findings of `layer`.
@@ -36,8 +35,7 @@ fn worst_finding(layer: &Layer) -> Option<&Finding> {
 /// Applies `amend`, which changes only the findings of `trace`.
 pub(super) fn amend_trace(trace: &mut Trace, amend: impl FnOnce(&mut Trace)) {
     let rule_count = trace.findings.len();
-    let findings = trace.findings.iter().chain(&trace.listener_findings);
-    let position = match deciding::find(trace.cause.as_deref(), &trace.fix, findings) {
+    let position = match trace.deciding_finding() {
         // With other fixes, the cause is from a live request, and says more.
         Some((position, finding)) if finding.fix == trace.fix => Some(position),
         _ => None,
@@ -45,8 +43,7 @@ pub(super) fn amend_trace(trace: &mut Trace, amend: impl FnOnce(&mut Trace)) {
     amend(trace);
 
     let mut earlier = trace.findings.iter().take(rule_count).chain(&trace.listener_findings);
-    if let Some(finding) = position.and_then(|position| earlier.nth(position)) {
-        trace.cause = Some(deciding::cause_of(finding));
-        trace.fix.clone_from(&finding.fix);
+    if let Some(finding) = position.and_then(|position| earlier.nth(position)).cloned() {
+        trace.decide_by(&finding);
     }
 }

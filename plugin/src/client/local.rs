@@ -11,7 +11,7 @@ use gateway_ir::values::regular_expression::cache::ExpressionCache;
 use gateway_plugin_input::exit::Failure;
 use gateway_proto::v1::Target;
 use gateway_reports::facts::ExplainContext;
-use gateway_reports::filter::{Filter, LabelTerm};
+use gateway_reports::filter::{Filter, parse_selector};
 use gateway_trace::report::Trace;
 use gateway_trace::request::Request;
 use gateway_trace::{self as trace, AmbiguousGateway};
@@ -27,7 +27,7 @@ pub(crate) fn filter(
         .iter()
         .map(|target| parse_type_and_name(&target.kind, target.name.as_deref()))
         .collect();
-    let labels = LabelTerm::parse_all(selector).map_err(Failure::usage)?;
+    let labels = parse_selector(selector).map_err(Failure::usage)?;
     let filter = Filter {
         objects,
         namespace: namespace.cloned(),

@@ -293,7 +293,7 @@ fn explain_files(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<
 
     let mut exit_after_fixes = None;
     let piped = tree.piped.clone();
-    let unchecked_files = tree.ledger.files_that_may_be_deployed();
+    let unchecked_files = tree.inventory.files_that_may_be_deployed();
     let exit = input.run_per_cluster(tree, is_text, is_relevant, printer, |translated, printer| {
         if let Some(files) = &unchecked_files
             && is_absent(args, translated)

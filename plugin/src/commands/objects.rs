@@ -10,7 +10,7 @@ use gateway_findings::report::ReportedObject;
 use gateway_findings::shell::ShellCommand;
 use gateway_plugin_input::exit::{Failure, FailureCause};
 use gateway_proto::v1::StatusRequest;
-use gateway_reports::filter::{Filter, LabelTerm};
+use gateway_reports::filter::{Filter, parse_selector};
 use gateway_reports::status::StatusList;
 
 use super::urls::{self, may_be_hostname, may_be_url};
@@ -118,7 +118,7 @@ impl<'a> ObjectFinder<'a> {
 
     /// The filter for a list of what `words` and the flags select.
     pub(super) fn filter(&self, words: &[String]) -> Result<Filter, Failure> {
-        let labels = LabelTerm::parse_all(&self.scope.selector).map_err(Failure::usage)?;
+        let labels = parse_selector(&self.scope.selector).map_err(Failure::usage)?;
         let selected = self.scope.namespace_or(self.context_namespace);
         let mut namespaces = BTreeSet::new();
         let mut objects = Vec::new();

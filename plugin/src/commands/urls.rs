@@ -6,7 +6,7 @@ use gateway_findings::query::{ExplainKind, ExplainQuery};
 use gateway_findings::report::{Finding, LayerName, Report, ReportedObject, Severity};
 use gateway_findings::shell::ShellCommand;
 use gateway_findings::words::{count, list};
-use gateway_graph::{Graph, Tier};
+use gateway_graph::{Graph, ProtocolAndPort, Tier};
 use gateway_plugin_input::exit::{Exit, Failure, FailureCause};
 use gateway_proto::v1::{GraphRequest, StatusRequest};
 use gateway_reports::status::{ObjectState, StatusRow};
@@ -23,9 +23,6 @@ const MAX_QUERIED: usize = 32;
 
 /// The most detached Routes that an error names.
 const MAX_NAMED: usize = 3;
-
-/// The label of the evidence that has a Route's hostnames, if no listener accepts them.
-const HOSTNAMES_LABEL: &str = "asked";
 
 /// The ports that are tried if not all listeners are known.
 const USUAL_PORTS: [ListenerPort; 4] = [
@@ -210,20 +207,17 @@ fn trace_at_listeners(request: &Request, names_port: bool, source: &dyn Queries)
     Ok(traces)
 }
 
-/// The ports of the listeners in `graph`. A listener's detail begins with its protocol and its port.
+/// The ports of the listeners in `graph`.
 fn listener_ports(graph: &Graph) -> BTreeSet<ListenerPort> {
     let mut ports = BTreeSet::new();
     let mut is_complete = graph.hidden.is_empty();
     for node in graph.nodes.iter().filter(|node| node.tier == Tier::Listener) {
-        let mut words = node.detail.split(' ');
-        let protocol = words.next();
-        let number = words.next().and_then(|word| word.parse::<u32>().ok());
-        match (protocol, number) {
-            (Some(name @ ("HTTP" | "HTTPS" | "TLS")), Some(number)) => {
-                ports.insert(ListenerPort::new(number, name != "HTTP"));
-            }
-            (_, Some(_)) => {}
-            (_, None) => is_complete = false,
+        let Some(ProtocolAndPort { protocol, number }) = &node.port else {
+            is_complete = false;
+            continue;
+        };
+        if let ("HTTP" | "HTTPS" | "TLS", Ok(number)) = (protocol.as_str(), u32::try_from(*number)) {
+            ports.insert(ListenerPort::new(number, protocol != "HTTP"));
         }
     }
     if !is_complete || ports.is_empty() {
@@ -279,7 +273,7 @@ impl Progress {
     }
 }
 
-/// Those of `traces` that get furthest, in their order.
+/// The `traces` that get furthest, in their order.
 fn furthest(mut traces: Vec<Trace>, typed: &Request) -> Vec<Trace> {
     let best = traces.iter().map(|trace| Progress::new(trace, typed)).max();
     traces.retain(|trace| Some(Progress::new(trace, typed)) == best);
@@ -356,12 +350,10 @@ fn without_serving_route(
     let detached = detached_reports(&broken, source)?;
     let mut routes = BTreeSet::new();
     for row in &broken {
-        // For a host without routes, the trace's fix is the command that explains an HTTPRoute with that hostname.
-        let command = row.object.explain_command().to_string();
         if trace
-            .fix
-            .iter()
-            .any(|fix| fix.text.trim_end_matches('`').ends_with(&command))
+            .fix_refers_to
+            .as_ref()
+            .is_some_and(|route| route.is_same_object(&row.object))
         {
             routes.insert(identity(&row.object));
         }
@@ -467,21 +459,20 @@ fn findings(report: &Report) -> impl Iterator<Item = &Finding> {
 
 /// Whether `host` is among the hostnames of a Route that no listener accepts.
 fn has_hostname(report: &Report, host: &str) -> bool {
-    let mut evidence = findings(report).flat_map(|finding| &finding.evidence);
-    evidence.any(|fact| fact.label == HOSTNAMES_LABEL && mentions(&fact.text, host))
+    let mut mismatches = findings(report).filter_map(|finding| finding.hostnames.as_ref());
+    mismatches.any(|mismatch| is_among(host, &mismatch.route))
 }
 
-fn mentions(text: &str, host: &str) -> bool {
-    let mut words = text.split([' ', ',', '[', ']', '`']);
-    words.any(|word| word.eq_ignore_ascii_case(host))
+fn is_among(host: &str, hostnames: &[String]) -> bool {
+    hostnames.iter().any(|name| name.eq_ignore_ascii_case(host))
 }
 
 /// Adds the `detached` Routes that may be meant for `host`, or else their number.
 fn with_detached_routes(mut failure: Failure, detached: &[Report], host: &str) -> Failure {
     let is_related = |report: &&Report| {
-        let mut fixes = findings(report).flat_map(|finding| &finding.fix);
+        let mut mismatches = findings(report).filter_map(|finding| finding.hostnames.as_ref());
         let is_label = host.split('.').any(|label| label == report.object.name);
-        is_label || has_hostname(report, host) || fixes.any(|fix| mentions(&fix.text, host))
+        is_label || has_hostname(report, host) || mismatches.any(|mismatch| is_among(host, &mismatch.suggested))
     };
     let related: Vec<&Report> = detached.iter().filter(is_related).take(MAX_NAMED).collect();
     if related.is_empty() && !detached.is_empty() {

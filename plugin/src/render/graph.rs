@@ -193,7 +193,7 @@ fn node_title(node: &Node) -> String {
         ..
     } = node;
     match tier {
-        _ if stands_for.is_some() && node.grouped_namespace().is_none() => name.clone(),
+        _ if stands_for.is_some() && node.grouped_namespace.is_none() => name.clone(),
         Tier::Listener => format!("listener {name} ({detail})"),
         Tier::Rule => format!("{name} ({detail})"),
         _ => format!("{detail} {name}"),

@@ -37,6 +37,7 @@ pub fn report(report: &Report, style: &Style, wide: bool) -> String {
         became,
         policies,
         source: _,
+        quarantine: _,
     } = report;
     let headline = Headline::of(report);
     let mut page = Page {
@@ -308,6 +309,8 @@ impl Page<'_> {
             evidence,
             fix: _,
             docs: _,
+            refers_to: _,
+            hostnames: _,
         } = finding;
         self.evidence(evidence);
         match acknowledged {
@@ -455,7 +458,7 @@ mod tests {
 
     fn rejected() -> Report {
         let finding = findings::REJECTED
-            .found(subject(), "spec.rules[1].matches[0].path.value (likely)")
+            .finding(subject(), "spec.rules[1].matches[0].path.value (likely)")
             .fact("proxy", "envoy-infra-edge-5d9c7-x2k, 14 s ago; it keeps what it had")
             .fact("Envoy", "missing closing ): a(")
             .fix("correct the regular expression; then `kubectl gateway status httproute/checkout -n shop`");
@@ -531,7 +534,7 @@ HTTPRoute shop/checkout (generation 7)
     #[test]
     fn serving_route_whose_denials_seem_intended_begins_with_their_cause_and_fix() {
         let mut finding = findings::ALL_DENIED
-            .found(subject(), "the issuer differs")
+            .finding(subject(), "the issuer differs")
             .fix("correct it");
         finding.severity = Severity::Info;
         let text = with_traffic_finding(finding);
@@ -541,7 +544,7 @@ HTTPRoute shop/checkout (generation 7)
 
     #[test]
     fn answer_has_the_onset_and_the_changes_before_it() {
-        let mut finding = findings::SLOWER.found(subject(), "the median rose").fix("undo it");
+        let mut finding = findings::SLOWER.finding(subject(), "the median rose").fix("undo it");
         finding.since = "2026-01-31T14:02:10Z".parse().ok();
         finding.evidence.push(Fact {
             at: "2026-01-31T14:01:50Z".parse().ok(),
@@ -560,7 +563,7 @@ HTTPRoute shop/checkout (generation 7)
 
     #[test]
     fn intended_outcome_says_how_to_acknowledge_it_and_then_stays_visible() {
-        let mut finding = findings::NO_SUCCESS.found(subject(), "all get 302");
+        let mut finding = findings::NO_SUCCESS.finding(subject(), "all get 302");
         let text = with_traffic_finding(finding.clone());
         assert!(
             text.contains("`explain.kubectl-gateway.io/suppress=EGX-5123`"),
@@ -576,7 +579,7 @@ HTTPRoute shop/checkout (generation 7)
     #[test]
     fn starting_object_gets_the_command_to_wait_and_no_field_to_change() {
         let mut finding = findings::NO_READY_ENDPOINTS
-            .found(subject(), "no pod is ready")
+            .finding(subject(), "no pod is ready")
             .at("spec")
             .fix("read its Events");
         starting::set_mark(&mut finding.evidence, Some("pod web-1"));
@@ -596,7 +599,7 @@ HTTPRoute shop/checkout (generation 7)
     #[test]
     fn long_cause_is_printed_once() {
         let cause = "Service shop/cart refuses connections at 10.0.0.1:8080, and all 20 requests got 503";
-        let finding = findings::NO_CONNECTION.found(subject(), cause);
+        let finding = findings::NO_CONNECTION.finding(subject(), cause);
         let layers = vec![Layer::no(LayerName::Warming, cause, vec![finding])];
         let text = report(&Report::new(subject(), layers, false), &STYLE, true);
         assert_eq!(text.matches(cause).count(), 1, "{text}");

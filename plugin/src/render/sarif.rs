@@ -173,6 +173,8 @@ fn result(found: &PreviewFinding) -> SarifResult {
         evidence: _,
         fix: _,
         docs: _,
+        refers_to: _,
+        hostnames: _,
     } = finding;
     SarifResult {
         rule_id: code.clone(),

@@ -54,6 +54,8 @@ pub fn trace(trace: &Trace, style: &Style, shows_all_routes: bool) -> String {
         unsent,
         redacted: _,
         source: _,
+        decided_by: _,
+        fix_refers_to: _,
     } = trace;
     let title = match request.from {
         Some(from) => format!("{request} from {from}"),

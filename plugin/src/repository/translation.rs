@@ -120,7 +120,7 @@ impl<'a> TreeInput<'a> {
     /// Reads the tree. It has to have an object, or something that says why not.
     pub(crate) fn read(&self, reader: &mut Reader<'_>) -> Result<Tree, Failure> {
         let tree = self.read_from(self.files, None, reader)?;
-        let has_unchecked_files = tree.ledger.unchecked_names().next().is_some();
+        let has_unchecked_files = tree.inventory.unchecked_names().next().is_some();
         if tree.clusters.iter().all(TreeCluster::is_empty)
             && let Some(cluster) = tree.clusters.first()
             && (!has_unchecked_files || !cluster.sources.faults.is_empty() || !cluster.sources.warnings.is_empty())

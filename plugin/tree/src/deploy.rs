@@ -495,7 +495,7 @@ fn is_certainly_missing(document: &Document, path: &str, repository: &Repository
 fn missing_path_finding(document: &Document, path: &str, severity: Severity) -> Finding {
     let object = document.reported_at("spec.path");
     let finding = BUILD_FAILS
-        .found(object, format!("the path {path} doesn't exist"))
+        .finding(object, format!("the path {path} doesn't exist"))
         .fix(format!("correct the path, or remove {}", document.reported()));
     Finding { severity, ..finding }
 }

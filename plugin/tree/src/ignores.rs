@@ -65,7 +65,7 @@ impl Ignores {
         let mut unvisited = vec![(directory.to_path_buf(), self.rules_above(directory, root, budget))];
         while let Some((directory, mut rules)) = unvisited.pop() {
             self.enter(&directory, &mut rules, budget);
-            // The ledger reports a directory that can't be listed.
+            // The inventory reports a directory that can't be listed.
             for DirectoryEntry { path, is_directory } in list(&directory).unwrap_or_default() {
                 if budget.is_spent() {
                     return Vec::new();

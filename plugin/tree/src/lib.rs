@@ -2,7 +2,7 @@
 //!
 //! `loader` reads what the command line names. `entry_points` finds what is deployed first, `deploy` renders it, and
 //! `clusters` sorts the results. `cluster` decodes the objects of one cluster, and `expected` adds those that something
-//! in the tree will create. `ledger` accounts for the files that weren't checked. `ingresses` reads a tree for `convert`.
+//! in the tree will create. `inventory` accounts for the files that weren't checked. `ingresses` reads a tree for `convert`.
 
 pub mod budget;
 pub mod chart_values;
@@ -18,7 +18,7 @@ pub mod files;
 mod gitops;
 mod ignores;
 pub mod ingresses;
-pub mod ledger;
+pub mod inventory;
 mod loader;
 pub mod manifests;
 pub mod render;
@@ -33,7 +33,7 @@ use gateway_preview::report::Coverage;
 use self::budget::RenderBudget;
 use self::cluster::TreeCluster;
 use self::clusters::DeployedPart;
-use self::ledger::{FileCoverage, Outcome};
+use self::inventory::{FileCoverage, Outcome};
 use self::loader::Loader;
 pub use self::loader::TreeRequest;
 use gateway_plugin_input::exit::Failure;
@@ -42,12 +42,12 @@ use gateway_plugin_input::input::{Reader, SourceFile};
 
 /// The result of reading.
 pub struct Tree {
-    /// Its clusters; at least one.
+    /// The tree's clusters. It has at least one.
     pub clusters: Vec<TreeCluster>,
     /// The files in directories that are no Kubernetes manifests, or can't be read.
     pub skipped: Vec<String>,
     /// What was checked of the files, and what wasn't.
-    pub ledger: FileCoverage,
+    pub inventory: FileCoverage,
     /// The input from stdin.
     pub piped: Option<Arc<SourceFile>>,
     /// The directories and destinations that `--cluster` may name if there is only one cluster.
@@ -123,13 +123,13 @@ impl Tree {
             clusters.push(cluster);
         }
 
-        let ledger = FileCoverage::new(loader.inventory, outcome, flags.download);
-        let listed: BTreeSet<&str> = ledger.unchecked_names().collect();
+        let inventory = FileCoverage::new(loader.inventory, outcome, flags.download);
+        let listed: BTreeSet<&str> = inventory.unchecked_names().collect();
         loader.skipped.retain(|name| !listed.contains(name.as_str()));
         Ok(Self {
             clusters,
             skipped: loader.skipped,
-            ledger,
+            inventory,
             piped: loader.piped,
             possible_names,
         })
@@ -137,12 +137,12 @@ impl Tree {
 
     /// How much of the files the check of its clusters covers.
     pub fn coverage(&self) -> Coverage {
-        self.ledger.coverage(&self.clusters)
+        self.inventory.coverage(&self.clusters)
     }
 
     /// Notes in each cluster that an unchecked Route or Gateway may serve a request that the checked ones don't.
     pub fn with_unchecked_routes(mut self) -> Self {
-        if let Some(files) = self.ledger.files_that_may_route() {
+        if let Some(files) = self.inventory.files_that_may_route() {
             for cluster in &mut self.clusters {
                 let routes = &mut cluster.sources.unknowns.routes;
                 routes.get_or_insert_with(|| format!("the Routes and Gateways of {files} weren't checked"));

@@ -19,7 +19,7 @@ use super::document::Document;
 use super::files::{self, Files};
 use super::gitops::flux;
 use super::gitops::source::{Repository, Source, Target};
-use super::ledger::Inventory;
+use super::inventory::Inventory;
 use super::render::helm::ChartRenderer;
 use super::render::kustomize::{BuildCopy, Stage};
 use super::render::tool::Renderer;

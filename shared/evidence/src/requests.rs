@@ -85,12 +85,12 @@ pub struct ListenerId<'n> {
     pub counts_connections: bool,
     /// The port that Envoy listens on.
     pub port: u16,
-    /// The filter chain, or a mark. Read it with [`Self::scope`].
-    pub chain: &'n str,
+    /// What is counted at that port.
+    pub scope: ListenerScope<'n>,
 }
 
 /// What a [`ListenerId`] counts at its port.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ListenerScope<'n> {
     /// The traffic of this filter chain.
     Chain(&'n str),
@@ -100,29 +100,39 @@ pub enum ListenerScope<'n> {
     Routed,
 }
 
+impl<'n> ListenerScope<'n> {
+    /// The form of [`Self::Routed`] in a name. Histories store it, so it never changes.
+    pub const ROUTED: &'static str = "(routed)";
+
+    /// The scope with this `name`: that of a filter chain, which is empty for none, or [`Self::ROUTED`].
+    pub fn named(name: &'n str) -> Self {
+        match name {
+            "" => Self::NoChain,
+            Self::ROUTED => Self::Routed,
+            chain => Self::Chain(chain),
+        }
+    }
+
+    /// The reverse of [`Self::named`].
+    pub const fn name(self) -> &'n str {
+        match self {
+            Self::Chain(chain) => chain,
+            Self::NoChain => "",
+            Self::Routed => Self::ROUTED,
+        }
+    }
+}
+
 impl<'n> ListenerId<'n> {
     /// What every name begins with, and no name of a rule.
     pub const PREFIX: &'static str = ":";
-
-    /// The `chain` that marks [`ListenerScope::Routed`].
-    #[doc(hidden)]
-    pub const ROUTED: &'static str = "(routed)";
 
     /// The ID of [`ListenerScope::Routed`] at the same port.
     #[must_use]
     pub const fn routed(self) -> Self {
         Self {
-            chain: Self::ROUTED,
+            scope: ListenerScope::Routed,
             ..self
-        }
-    }
-
-    /// What it counts.
-    pub fn scope(&self) -> ListenerScope<'n> {
-        match self.chain {
-            "" => ListenerScope::NoChain,
-            Self::ROUTED => ListenerScope::Routed,
-            chain => ListenerScope::Chain(chain),
         }
     }
 
@@ -133,7 +143,7 @@ impl<'n> ListenerId<'n> {
         } else {
             "requests"
         };
-        format!("{}{} {unit} {}", Self::PREFIX, self.port, self.chain)
+        format!("{}{} {unit} {}", Self::PREFIX, self.port, self.scope.name())
     }
 
     /// Reads a [`Self::name`].
@@ -141,11 +151,11 @@ impl<'n> ListenerId<'n> {
         let mut parts = name.strip_prefix(Self::PREFIX)?.splitn(3, ' ');
         let port = parts.next()?.parse().ok()?;
         let unit = parts.next()?;
-        let chain = parts.next()?;
+        let scope = ListenerScope::named(parts.next()?);
         Some(Self {
             counts_connections: unit == "connections",
             port,
-            chain,
+            scope,
         })
     }
 }
@@ -216,7 +226,7 @@ impl ClientSet {
         self.0.count_ones()
     }
 
-    /// Those that are not among `others`.
+    /// The requests that are not among `others`.
     #[must_use]
     pub const fn without(self, others: Self) -> Self {
         Self(self.0 & !others.0)

@@ -36,13 +36,15 @@ impl FindingType {
     }
 
     /// Creates a finding of this type for `object`, with `cause`.
-    pub fn found(&self, object: ReportedObject, cause: impl Into<String>) -> Finding {
+    pub fn finding(&self, object: ReportedObject, cause: impl Into<String>) -> Finding {
         Finding {
             code: self.code(),
             severity: self.severity,
             acknowledged: None,
             object,
             path: None,
+            refers_to: None,
+            hostnames: None,
             cause: cause.into(),
             since: None,
             evidence: Vec::new(),

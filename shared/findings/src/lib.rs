@@ -26,10 +26,12 @@ pub mod escape;
 pub mod extension_kind;
 pub mod fix;
 pub mod installation_check;
-mod layer_code;
+pub mod link;
 pub mod page;
 pub mod problem;
 pub mod query;
+#[doc(hidden)]
+pub mod released;
 pub mod report;
 pub mod shell;
 pub mod subject;

@@ -66,7 +66,7 @@ mod tests {
             generation: None,
             origin: None,
         };
-        let mut finding = definition.found(route, "a cause");
+        let mut finding = definition.finding(route, "a cause");
         // Several objects may suppress one finding.
         finding.acknowledge();
         finding.acknowledge();

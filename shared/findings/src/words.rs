@@ -80,6 +80,11 @@ pub fn parent(parent: &ParentReference, namespace: &str) -> String {
     words
 }
 
+/// Whether `text` already has `sentence`. It only keeps output from saying something twice.
+pub fn quotes(text: &str, sentence: &str) -> bool {
+    text.contains(sentence)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -59,5 +59,7 @@ pub(crate) fn unreached_row(backend: ReportedObject) -> StatusRow {
         layer: None,
         why: "the rule sends no requests to it".to_owned(),
         code: None,
+        causes: Vec::new(),
+        more_errors: None,
     }
 }

@@ -25,7 +25,7 @@ use gateway_reports::facts::ExplainContext;
 use gateway_reports::status::StatusRow;
 
 use self::links::Links;
-pub use self::node::{Edge, Graph, Node, Tier};
+pub use self::node::{Edge, Graph, Node, ProtocolAndPort, Tier};
 use self::part::GraphPart;
 pub use self::selection::{ReadableObjects, Selection};
 use self::state_resolver::StateResolver;
@@ -64,7 +64,7 @@ fn to_graph(links: &Links, resolver: &StateResolver<'_>) -> Graph {
     let mut nodes: Vec<Node> = links.parts().map(|part| node(part, resolver)).collect();
     // Single nodes, then namespaces, then the rest.
     let position = |node: &Node| {
-        let rest = if node.grouped_namespace().is_some() {
+        let rest = if node.grouped_namespace.is_some() {
             None
         } else {
             node.stands_for
@@ -98,6 +98,8 @@ fn node(part: &GraphPart, resolver: &StateResolver<'_>) -> Node {
         layer,
         why,
         code,
+        causes,
+        more_errors: _,
     } = resolver.row(part);
     let (name, detail) = resolver.display_name(part);
     let stands_for = part.collapsed_count();
@@ -109,9 +111,20 @@ fn node(part: &GraphPart, resolver: &StateResolver<'_>) -> Node {
         name,
         detail,
         stands_for,
+        grouped_namespace: match part {
+            GraphPart::More { namespace, .. } => namespace.clone(),
+            _ => None,
+        },
+        port: resolver.port(part),
+        rule: match part {
+            GraphPart::Rule(_, index) => Some(*index),
+            _ => None,
+        },
+        matches_everything: resolver.matches_everything(part),
         state,
         layer,
         why,
         code,
+        causes,
     }
 }

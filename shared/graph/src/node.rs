@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use gateway_findings::link::StatedCause;
 use gateway_findings::report::{LayerName, ReportSource, ReportedObject};
 use gateway_reports::status::ObjectState;
 use serde::{Deserialize, Serialize};
@@ -43,6 +44,15 @@ pub struct Node {
     pub detail: String,
     /// For a group of collapsed nodes, how many it represents.
     pub stands_for: Option<usize>,
+    /// The namespace whose Routes it represents, if it is such a group.
+    pub grouped_namespace: Option<String>,
+    /// For a listener, its protocol and port.
+    pub port: Option<ProtocolAndPort>,
+    /// For a rule, its index in the Route.
+    pub rule: Option<usize>,
+    /// Whether it is a rule that matches every request.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub matches_everything: bool,
     /// Whether it serves traffic.
     pub state: ObjectState,
     /// The layer that is broken, unknown or has a warning.
@@ -52,6 +62,17 @@ pub struct Node {
     pub why: String,
     /// The code of the finding that explains the state.
     pub code: Option<String>,
+    /// The findings that `why` states, beginning with the one that decides the state.
+    pub causes: Vec<StatedCause>,
+}
+
+/// What a listener listens on.
+#[apply(output_struct!)]
+pub struct ProtocolAndPort {
+    /// The protocol, as the listener has it.
+    pub protocol: String,
+    /// The port number.
+    pub number: i32,
 }
 
 /// A link from a parent node to a child.
@@ -112,20 +133,6 @@ impl Tier {
             Self::Backend => "backend",
             Self::Policy => "policy",
         }
-    }
-}
-
-/// The `detail` of a node that stands for Routes of one namespace.
-pub(crate) const NAMESPACE_KIND: &str = "Namespace";
-
-/// The `detail` of a rule without matches, and that of a rule with the default match.
-pub(crate) const MATCHES_EVERYTHING: [&str; 2] = [NO_MATCHES, "PathPrefix /"];
-pub(crate) const NO_MATCHES: &str = "everything";
-
-impl Node {
-    /// The namespace whose Routes it stands for, if it is such a group.
-    pub fn grouped_namespace(&self) -> Option<&str> {
-        (self.stands_for.is_some() && self.detail == NAMESPACE_KIND).then_some(self.name.as_str())
     }
 }
 

@@ -23,7 +23,7 @@ use gateway_translate::parent::{Parent, ParentKind};
 use serde_json::Value;
 
 use crate::backend_state;
-use crate::node::{NAMESPACE_KIND, NO_MATCHES};
+use crate::node::ProtocolAndPort;
 use crate::part::{BackendTarget, GraphPart};
 use crate::selection::ReadableObjects;
 
@@ -92,16 +92,10 @@ impl<'f> StateResolver<'f> {
                 let object = self.context.subject_of(*kind, key);
                 (object.key(), object.kind)
             }
-            GraphPart::Listener(parent, name) => match self.listener_context(parent, name) {
-                Some((_gateway, listener)) => {
-                    // An adopted listener may have another protocol than its author wrote.
-                    let gateway = self.context.outcome.resources.gateways().get(&parent.key);
-                    let mut written = gateway.into_iter().flat_map(|gateway| &gateway.spec.listeners);
-                    let written = written.find(|other| parent.kind == ParentKind::Gateway && other.name == *name);
-                    (name.clone(), describe_listener(written.unwrap_or(&listener.listener)))
-                }
-                None => (name.clone(), String::new()),
-            },
+            GraphPart::Listener(parent, name) => {
+                let detail = self.written_listener(parent, name).map(describe_listener);
+                (name.clone(), detail.unwrap_or_default())
+            }
             GraphPart::Rule(id, index) => {
                 let manifest = self.context.route_manifest(id.kind, &id.key);
                 let rule = value_at(&manifest, &format!("spec.rules[{index}]")).unwrap_or(&Value::Null);
@@ -117,8 +111,40 @@ impl<'f> StateResolver<'f> {
             },
             GraphPart::More {
                 namespace: Some(name), ..
-            } => (name.clone(), NAMESPACE_KIND.to_owned()),
+            } => (name.clone(), "Namespace".to_owned()),
             GraphPart::More { states, .. } => (format!("{} more", states.len()), String::new()),
+        }
+    }
+
+    /// The listener `name` of `parent`. An adopted listener may have another protocol than its author wrote.
+    fn written_listener(&self, parent: &Parent, name: &str) -> Option<&Listener> {
+        let (_gateway, listener) = self.listener_context(parent, name)?;
+        let gateway = self.context.outcome.resources.gateways().get(&parent.key);
+        let mut written = gateway.into_iter().flat_map(|gateway| &gateway.spec.listeners);
+        let written = written.find(|other| parent.kind == ParentKind::Gateway && other.name == name);
+        Some(written.unwrap_or(&listener.listener))
+    }
+
+    /// The protocol and port of `part`, if it is a listener.
+    pub(crate) fn port(&self, part: &GraphPart) -> Option<ProtocolAndPort> {
+        let GraphPart::Listener(parent, name) = part else {
+            return None;
+        };
+        let listener = self.written_listener(parent, name)?;
+        Some(ProtocolAndPort {
+            protocol: listener.protocol.to_string(),
+            number: listener.port,
+        })
+    }
+
+    /// Whether `part` is a rule without a match, or with only the default one.
+    pub(crate) fn matches_everything(&self, part: &GraphPart) -> bool {
+        let GraphPart::Rule(id, index) = part else { return false };
+        let manifest = self.context.route_manifest(id.kind, &id.key);
+        match items_at(&manifest, &format!("spec.rules[{index}].matches")) {
+            [] => true,
+            [only] => has_no_condition(only),
+            _ => false,
         }
     }
 
@@ -304,6 +330,8 @@ fn collapsed_row(states: &[ObjectState]) -> StatusRow {
         layer: None,
         why: counts.join(", "),
         code: None,
+        causes: Vec::new(),
+        more_errors: None,
     }
 }
 
@@ -315,6 +343,9 @@ fn describe_listener(listener: &Listener) -> String {
     }
 }
 
+/// The summary of a rule without conditions.
+const NO_MATCHES: &str = "everything";
+
 /// A one-line summary of a rule's matches: `PathPrefix /cart, GET or 2 others`.
 fn describe_matches(rule: &Value) -> String {
     match items_at(rule, "matches") {
@@ -322,6 +353,21 @@ fn describe_matches(rule: &Value) -> String {
         [only] => describe_match(only),
         [first, others @ ..] => format!("{} or {}", describe_match(first), words::count(others.len(), "other")),
     }
+}
+
+/// Whether one match of a rule takes every request.
+fn has_no_condition(entry: &Value) -> bool {
+    let string_at = |pointer: &str| entry.pointer(pointer).and_then(Value::as_str);
+    let is_prefix = string_at("/path/type").is_none_or(|match_type| match_type == "PathPrefix");
+    let has_any_path = string_at("/path/value").is_none_or(|path| is_prefix && path == "/");
+    let methods = ["/method", "/method/service", "/method/method"];
+    has_any_path
+        && methods
+            .iter()
+            .all(|pointer| string_at(pointer).is_none_or(str::is_empty))
+        && ["headers", "queryParams"]
+            .iter()
+            .all(|field| items_at(entry, field).is_empty())
 }
 
 /// A summary of one match: `PathPrefix /cart, GET, 2 headers`.

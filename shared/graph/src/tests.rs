@@ -203,7 +203,7 @@ fn routes_over_the_limit_are_grouped_by_namespace_unless_they_have_a_problem() {
     let graph = graph_of(&routes, &Filter::default(), ReadableObjects::Everything, 3);
     let nodes = graph.nodes.iter().filter(|node| node.tier == Tier::Route);
     let boxes: Vec<_> = nodes
-        .map(|node| (node.name.as_str(), node.stands_for, node.grouped_namespace().is_some()))
+        .map(|node| (node.name.as_str(), node.stands_for, node.grouped_namespace.is_some()))
         .collect();
     assert_eq!(
         boxes,

@@ -9,7 +9,6 @@ extern crate gateway_findings;
 extern crate macro_rules_attribute;
 
 pub mod access_log;
-mod aliases;
 pub mod journey;
 pub mod levels;
 pub mod parts;

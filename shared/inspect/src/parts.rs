@@ -20,7 +20,7 @@ use gateway_reports::facts::socket_address::format_address;
 use gateway_trace::backend::{address, backend_name};
 use gateway_trace::matching::describe_match;
 use gateway_xds::table::{Resource, ResourceType};
-use gateway_xds::{without_content_hash, without_hashes};
+use gateway_xds::{PlainName, UsualName};
 use prost::Message as _;
 
 /// One element of a resource: a filter chain, a route, an endpoint or a certificate.
@@ -73,7 +73,7 @@ pub fn parts(context: &ExplainContext<'_>, kind: ResourceType, resource: &Resour
 
     let mut parts = decoded.unwrap_or_default();
     for name in parts.iter_mut().flat_map(|part| &mut part.leads_to) {
-        name.truncate(without_content_hash(name).len());
+        name.truncate(UsualName::of(name).as_str().len());
     }
     for part in parts.iter_mut().filter(|part| !part.name.is_empty()) {
         part.object = source_object(context, &part.name).map(|(object, _)| object);
@@ -107,7 +107,7 @@ fn listener_parts(listener: &Listener) -> Vec<ResourcePart> {
 
 fn filter_chain_part(address: &str, chain: &FilterChain) -> ResourcePart {
     let routes: Vec<String> = route_configurations(chain)
-        .map(|name| without_hashes(&name).to_owned())
+        .map(|name| PlainName::of(&name).as_str().to_owned())
         .collect();
     let is_http = !routes.is_empty();
     let terminates_tls = chain.transport_socket.is_some();

@@ -11,7 +11,7 @@ use gateway_reports::facts::provenance::source_object;
 use gateway_reports::traffic::services::clusters_by_policy;
 use gateway_xds::message::json::to_json;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
-use gateway_xds::{with_usual_names, without_hashes};
+use gateway_xds::{PlainName, UsualName, with_usual_names};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -280,7 +280,11 @@ fn compare_resource(
         None => (ResourceState::Left, Vec::new()),
         Some(_) if *warming => (ResourceState::Warming, Vec::new()),
         Some(served) => {
-            let sent = wire.of(kind).by_usual_name(name).next().unwrap_or(served);
+            let sent = wire
+                .of(kind)
+                .with_usual_name(UsualName::of(name))
+                .next()
+                .unwrap_or(served);
             compare_contents(context, kind, served, sent, proxy_resource)
         }
     };
@@ -364,7 +368,7 @@ fn item_without_contents(context: &ExplainContext<'_>, ir_key: &str, kind: Resou
     ResourceItem {
         fleet: ir_key.to_owned(),
         resource_type: kind.label().to_owned(),
-        name: without_hashes(name).to_owned(),
+        name: PlainName::of(name).as_str().to_owned(),
         object: resource_owner(context, ir_key, kind, name),
         version: String::new(),
         state: None,
@@ -415,7 +419,7 @@ fn cluster_owner(context: &ExplainContext<'_>, ir_key: &str, cluster: &str) -> O
 
 /// The Gateway that a listener or its route configuration is named after.
 fn gateway_of_listener(context: &ExplainContext<'_>, name: &str) -> Option<ReportedObject> {
-    let mut steps = without_hashes(name).split('/');
+    let mut steps = PlainName::of(name).as_str().split('/');
     let key = ObjectKey::new(steps.next()?, steps.next()?);
     let has_listener_name = steps.next().is_some();
     if !has_listener_name || context.outcome.resources.gateways().get(&key).is_none() {

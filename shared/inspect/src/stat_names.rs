@@ -304,7 +304,7 @@ pub fn failures_without_5xx(context: &ExplainContext<'_>, requests: &RecentReque
     let mut series = Vec::new();
     for (id, recent) in requests {
         if let Some(listener) = ListenerId::parse(&id.rule)
-            && listener.scope() == ListenerScope::Routed
+            && listener.scope == ListenerScope::Routed
             && recent.failed_below_400 > 0
         {
             let counts = Counts {

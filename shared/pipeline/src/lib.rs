@@ -207,7 +207,7 @@ fn envoy_version(resources: &Resources, config: &Config, translation: &Translati
 pub struct Snapshot {
     /// The resources, with the metadata that names their objects.
     pub table: Arc<XdsResources>,
-    /// What proxies get: names with a hash ([`xds::without_content_hash`]), and that metadata only if there are `metadata_readers`.
+    /// What proxies get: names with a hash ([`xds::UsualName`]), and that metadata only if there are `metadata_readers`.
     pub wire: Arc<XdsResources>,
     /// Why proxies get the metadata. Empty if they don't, which only [`run_for_proxies`] can find.
     pub metadata_readers: Arc<[xds::MetadataReader]>,

@@ -63,12 +63,12 @@ fn ended_slots(context: &ExplainContext<'_>, ir_key: &str, cause: NoSlots) -> Ve
         index,
     } = &cause
     {
-        let finding = ENDS_FILTER_SLOTS.found(context.subject("EnvoyPatchPolicy", policy), text);
+        let finding = ENDS_FILTER_SLOTS.finding(context.subject("EnvoyPatchPolicy", policy), text);
         findings.push(finding.at(format!("spec.jsonPatches[{index}]")).fix(cause.remedy()));
     } else {
         for member in &fleet.gateways {
             let gateway = context.subject_of(ExplainKind::Gateway, &member.gateway.key());
-            findings.push(ENDS_FILTER_SLOTS.found(gateway, text.clone()).fix(cause.remedy()));
+            findings.push(ENDS_FILTER_SLOTS.finding(gateway, text.clone()).fix(cause.remedy()));
         }
     }
     findings
@@ -118,5 +118,5 @@ fn finding(context: &ExplainContext<'_>, drain: GatewayDrain, closing: Closing) 
     {
         object = own_route;
     }
-    DRAINS_CONNECTIONS.found(object, cause).fix(fix)
+    DRAINS_CONNECTIONS.finding(object, cause).fix(fix)
 }

@@ -6,7 +6,7 @@ use gateway_findings::catalogue::{self, has_code};
 use gateway_findings::columns::{FindingTraits, ProblemBasis};
 use gateway_findings::fix::{Action, Fix};
 use gateway_findings::problem::EvidenceKind;
-use gateway_findings::report::{Fact, Finding, Severity};
+use gateway_findings::report::{Fact, Finding, ReportedObject, Severity};
 use gateway_findings::words::list;
 
 use crate::report::{FindingState, PreviewFinding, sort};
@@ -37,7 +37,7 @@ struct Mistakes {
     /// The first mistake at each field, for each layer. Errors come first, so a consequence is that of one of these.
     by_field: BTreeMap<String, BTreeMap<Option<char>, usize>>,
     /// The mistakes with each code and reference.
-    by_reference: BTreeMap<(String, Option<String>), Vec<usize>>,
+    by_reference: BTreeMap<(String, Option<MissingReference>), Vec<usize>>,
 }
 
 impl Mistakes {
@@ -45,7 +45,7 @@ impl Mistakes {
     fn add(&mut self, found: PreviewFinding) {
         let finding = &found.finding;
         let at_field = self.by_field.entry(field_of(finding).to_owned()).or_default();
-        let reference = (finding.code.clone(), reference_text(finding).map(str::to_owned));
+        let reference = (finding.code.clone(), MissingReference::of(finding));
         let with_reference = self.by_reference.entry(reference).or_default();
 
         let mut candidates: Vec<usize> = at_field.values().copied().collect();
@@ -124,22 +124,28 @@ fn has_same_reference(first: &Finding, later: &Finding) -> bool {
     if first.code != later.code || !FindingTraits::of_code(&first.code).rests_on(ProblemBasis::Referent) {
         return false;
     }
-    reference_text(first).is_some() && reference_text(first) == reference_text(later)
+    let reference = MissingReference::of(first);
+    reference.is_some() && reference == MissingReference::of(later)
 }
 
-/// The words that are the same for all findings with one code about one missing object.
-fn reference_text(finding: &Finding) -> Option<&str> {
-    // The cause of a listener's finding has the listener's name.
-    if has_code(
-        finding,
-        &[catalogue::NO_SUCH_CERTIFICATE, catalogue::CERTIFICATE_NOT_PERMITTED],
-    ) {
-        EvidenceKind::RefersTo
-            .lines(finding)
-            .next()
-            .map(|fact| fact.text.as_str())
-    } else {
-        Some(&finding.cause)
+/// What is the same for all findings with one code about one missing object.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum MissingReference {
+    Object(ReportedObject),
+    WholeCause(String),
+}
+
+impl MissingReference {
+    fn of(finding: &Finding) -> Option<Self> {
+        // The cause of a listener's finding has the listener's name.
+        if has_code(
+            finding,
+            &[catalogue::NO_SUCH_CERTIFICATE, catalogue::CERTIFICATE_NOT_PERMITTED],
+        ) {
+            finding.refers_to.clone().map(Self::Object)
+        } else {
+            Some(Self::WholeCause(finding.cause.clone()))
+        }
     }
 }
 

@@ -1,13 +1,11 @@
 //! The earlier names of renamed methods. The workspace uses none of them. `gateway-shared` has those of other items.
 
-use gateway_api::envoy_gateway::extension::GroupVersionKind;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 
 use crate::direct::reading::ClusterRead;
 use crate::facts::ExplainContext;
 use crate::facts::visibility::VisibleObjects;
-use crate::filter::Filter;
 
 #[doc(hidden)]
 impl<'a> ExplainContext<'a> {
@@ -24,13 +22,5 @@ impl<'a> ExplainContext<'a> {
     #[deprecated]
     pub fn unread(&self, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
         self.why_unread(kind, key)
-    }
-}
-
-#[doc(hidden)]
-impl Filter {
-    #[deprecated]
-    pub fn among(self, kinds: &[GroupVersionKind]) -> Result<Self, String> {
-        self.resolve_extension_kinds(kinds)
     }
 }

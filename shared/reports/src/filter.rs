@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use gateway_api::envoy_gateway::extension::GroupVersionKind;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::label_selector::{LabelSelectorOperator, LabelSelectorRequirement};
-use gateway_api::kubernetes::labels::Labels;
 use gateway_api::kubernetes::metadata::ObjectMeta;
 use gateway_findings::extension_kind::{EXTENSION, name_matches, resolve_extension_name};
 use gateway_findings::query::ExplainKind;
@@ -18,7 +17,7 @@ pub struct Filter {
     /// Only this namespace (plus cluster-scoped objects); all namespaces if `None`.
     pub namespace: Option<String>,
     /// Only objects with these labels.
-    pub labels: Vec<LabelTerm>,
+    pub labels: Vec<LabelSelectorRequirement>,
 }
 
 impl Filter {
@@ -80,92 +79,57 @@ impl Filter {
     }
 }
 
-/// One term of a label selector, in the form that is released. Read it with [`Self::requirement`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LabelTerm {
-    /// `key=value`, or `key in (a,b)` with the values joined by commas, which no label value contains.
-    Equals(String, String),
-    /// `key!=value`, or `key notin (a,b)` in the same way.
-    Differs(String, String),
-    /// `key`.
-    Exists(String),
-    /// `!key`.
-    Absent(String),
+/// The terms of a label selector as kubectl takes it: `a=b,c!=d,e,!f,g in (h,i),j notin (k)`.
+///
+/// # Errors
+/// The term that can't be read.
+pub fn parse_selector(selector: &str) -> Result<Vec<LabelSelectorRequirement>, String> {
+    let mut is_in_set = false;
+    let ends_term = |character: char| {
+        if matches!(character, '(' | ')') {
+            is_in_set = character == '(';
+        }
+        character == ',' && !is_in_set
+    };
+    let terms = selector.split(ends_term).map(str::trim).filter(|term| !term.is_empty());
+    terms.map(parse_term).collect()
 }
 
-impl LabelTerm {
-    /// What the term requires.
-    pub fn requirement(&self) -> LabelSelectorRequirement {
-        let split = |values: &str| values.split(',').map(str::to_owned).collect();
-        let (key, operator, values) = match self {
-            Self::Equals(key, values) => (key, LabelSelectorOperator::In, split(values)),
-            Self::Differs(key, values) => (key, LabelSelectorOperator::NotIn, split(values)),
-            Self::Exists(key) => (key, LabelSelectorOperator::Exists, Vec::new()),
-            Self::Absent(key) => (key, LabelSelectorOperator::DoesNotExist, Vec::new()),
-        };
-        LabelSelectorRequirement {
-            key: key.clone(),
-            operator,
-            values,
-        }
-    }
-
-    /// Whether the labels match the term.
-    pub fn matches(&self, labels: &Labels) -> bool {
-        self.requirement().matches(labels)
-    }
-
-    /// The terms of a selector as kubectl takes it: `a=b,c!=d,e,!f,g in (h,i),j notin (k)`.
-    ///
-    /// # Errors
-    /// The term that can't be read.
-    pub fn parse_all(selector: &str) -> Result<Vec<Self>, String> {
-        let mut is_in_set = false;
-        let ends_term = |character: char| {
-            if matches!(character, '(' | ')') {
-                is_in_set = character == '(';
-            }
-            character == ',' && !is_in_set
-        };
-        let terms = selector.split(ends_term).map(str::trim).filter(|term| !term.is_empty());
-        terms.map(Self::parse).collect()
-    }
-
-    fn parse(term: &str) -> Result<Self, String> {
-        let word = |text: &str| Self::parse_word(text, term);
-        let name = |text: &str| match word(text)? {
-            key if key.is_empty() => Err(invalid_term_message(term)),
-            key => Ok(key),
-        };
-        if let Some((start, set)) = term.strip_suffix(')').and_then(|open| open.split_once('(')) {
-            let values = set.split(',').map(word).collect::<Result<Vec<_>, _>>()?.join(",");
-            return match start.split_whitespace().collect::<Vec<_>>().as_slice() {
-                [key, "in"] => Ok(Self::Equals(name(key)?, values)),
-                [key, "notin"] => Ok(Self::Differs(name(key)?, values)),
-                _ => Err(invalid_term_message(term)),
-            };
-        }
-        if let Some((key, value)) = term.split_once("!=") {
-            return Ok(Self::Differs(name(key)?, word(value)?));
-        }
-        if let Some((key, value)) = term.split_once("==").or_else(|| term.split_once('=')) {
-            return Ok(Self::Equals(name(key)?, word(value)?));
-        }
-        match term.strip_prefix('!') {
-            Some(key) => Ok(Self::Absent(name(key)?)),
-            None => Ok(Self::Exists(word(term)?)),
-        }
-    }
-
-    /// Parses `text`, which is the key or the value of `term`.
-    fn parse_word(text: &str, term: &str) -> Result<String, String> {
-        let text = text.trim();
+fn parse_term(term: &str) -> Result<LabelSelectorRequirement, String> {
+    let (key, operator, values) = split_term(term).ok_or_else(|| invalid_term_message(term))?;
+    let word = |text: &str| {
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_./".contains(c);
-        if !text.chars().all(is_allowed) {
-            return Err(invalid_term_message(term));
-        }
-        Ok(text.to_owned())
+        let text = text.trim();
+        text.chars().all(is_allowed).then(|| text.to_owned())
+    };
+    let key = word(key).filter(|key| !key.is_empty());
+    let values = values.into_iter().map(word).collect();
+    match (key, values) {
+        (Some(key), Some(values)) => Ok(LabelSelectorRequirement { key, operator, values }),
+        _ => Err(invalid_term_message(term)),
     }
+}
+
+/// The key, the operator and the values of `term`, as they are written.
+fn split_term(term: &str) -> Option<(&str, LabelSelectorOperator, Vec<&str>)> {
+    if let Some((start, set)) = term.strip_suffix(')').and_then(|open| open.split_once('(')) {
+        let values = set.split(',').collect();
+        return match start.split_whitespace().collect::<Vec<_>>().as_slice() {
+            [key, "in"] => Some((key, LabelSelectorOperator::In, values)),
+            [key, "notin"] => Some((key, LabelSelectorOperator::NotIn, values)),
+            _ => None,
+        };
+    }
+    if let Some((key, value)) = term.split_once("!=") {
+        return Some((key, LabelSelectorOperator::NotIn, vec![value]));
+    }
+    if let Some((key, value)) = term.split_once("==").or_else(|| term.split_once('=')) {
+        return Some((key, LabelSelectorOperator::In, vec![value]));
+    }
+    Some(match term.strip_prefix('!') {
+        Some(key) => (key, LabelSelectorOperator::DoesNotExist, Vec::new()),
+        None => (term, LabelSelectorOperator::Exists, Vec::new()),
+    })
 }
 
 fn invalid_term_message(term: &str) -> String {
@@ -180,7 +144,7 @@ mod tests {
     fn label_selector_supports_equality_existence_and_sets() {
         let labels = [("app".to_owned(), "shop".to_owned())].into_iter().collect();
         let fits =
-            |selector: &str| LabelTerm::parse_all(selector).map(|terms| terms.iter().all(|term| term.matches(&labels)));
+            |selector: &str| parse_selector(selector).map(|terms| terms.iter().all(|term| term.matches(&labels)));
         assert_eq!(fits("app=shop,!beta"), Ok(true));
         assert_eq!(fits("app==shop,app"), Ok(true));
         assert_eq!(fits("app!=shop"), Ok(false));

@@ -185,7 +185,7 @@ mod tests {
     fn with_warning(name: LayerName, definition: FindingType) -> Layer {
         let warning = Finding {
             severity: Severity::Warning,
-            ..definition.found(checkout_route(), "the cause")
+            ..definition.finding(checkout_route(), "the cause")
         };
         Layer {
             findings: vec![warning],
@@ -200,7 +200,7 @@ mod tests {
         assert_eq!(traffic(catalogue::BACKEND_ERROR), "fails some requests: the cause");
         assert_eq!(traffic(catalogue::NO_SUCCESS), "has a warning: the cause");
 
-        let error = catalogue::BACKEND_ERROR.found(checkout_route(), "the error");
+        let error = catalogue::BACKEND_ERROR.finding(checkout_route(), "the error");
         let layers = vec![
             with_warning(LayerName::Ir, catalogue::SHADOWED),
             Layer::no(LayerName::Warming, "a summary", vec![error]),
@@ -224,7 +224,7 @@ mod tests {
     #[test]
     fn cause_that_only_repeats_the_headline_is_left_out() {
         let cause = format!("{} was not found", checkout_route());
-        let findings = vec![catalogue::NO_SUCH_OBJECT.found(checkout_route(), cause)];
+        let findings = vec![catalogue::NO_SUCH_OBJECT.finding(checkout_route(), cause)];
         assert_eq!(
             sentence(vec![Layer::no(LayerName::Attachment, "", findings)]),
             "was not found: "

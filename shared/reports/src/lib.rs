@@ -22,7 +22,7 @@ mod indexes;
 pub mod layers;
 pub mod other_owners;
 pub mod proxies;
-pub mod quarantine;
+mod quarantine;
 mod root_cause;
 mod routing;
 pub mod rule_identity;
@@ -50,13 +50,15 @@ pub fn explain(question: &ExplainQuery, context: &ExplainContext<'_>) -> Report 
     for problem in layers.iter_mut().flat_map(|layer| &mut layer.problems) {
         other_owners::add_whom_to_ask(context, &subject, problem);
     }
+    let quarantine = quarantine::of_object(context, &subject);
     if let Some(ir) = layers.iter_mut().find(|layer| layer.name == LayerName::Ir) {
         if ir.verdict == Verdict::Yes {
             ir.evidence.extend(routing::url_facts(context, &subject));
         }
-        ir.evidence.extend(quarantine::facts(context, &subject));
+        ir.evidence.extend(quarantine::facts(&quarantine));
     }
     Report {
+        quarantine,
         became: generated_names(context, *kind, key),
         policies: subjects::effective_policies::for_object(context, *kind, key),
         ..Report::new(subject, reported(layers), *all)

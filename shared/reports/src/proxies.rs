@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_api::kubernetes::label_selector::LabelSelectorRequirement;
 use gateway_api::kubernetes::labels::Labels;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::names::{ENVOY_VERSION, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
@@ -11,13 +12,13 @@ use gateway_evidence::processes::ProxyProcess;
 use gateway_findings::report::{API_VERSION, ReportedObject};
 use gateway_findings::words::{age, count};
 use gateway_resources::Resources;
+use gateway_xds::PlainName;
 use gateway_xds::table::{ResourceType, XdsResources};
-use gateway_xds::without_hashes;
 use serde::{Deserialize, Serialize};
 
 use crate::facts::ExplainContext;
 use crate::facts::provenance::source_object;
-use crate::filter::LabelTerm;
+use crate::filter::parse_selector;
 pub use crate::fleet_size::FleetSize;
 use crate::fleet_size::fleet_size;
 use crate::layers::{delivery, nack, processes};
@@ -213,7 +214,7 @@ pub fn fleets(context: &ExplainContext<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
 pub struct GatewaySelector {
     /// An empty namespace or name matches any.
     key: ObjectKey,
-    labels: Vec<LabelTerm>,
+    labels: Vec<LabelSelectorRequirement>,
 }
 
 impl GatewaySelector {
@@ -226,7 +227,7 @@ impl GatewaySelector {
         let (namespace, name) = gateway.split_once('/').unwrap_or_default();
         Ok(Self {
             key: ObjectKey::new(namespace, name),
-            labels: LabelTerm::parse_all(selector)?,
+            labels: parse_selector(selector)?,
         })
     }
 
@@ -479,7 +480,7 @@ fn served_type(
         served.state = ProxyState::Current;
     } else if let Some((PendingUpdate { name, because }, others)) = held.split_first() {
         let others = and_more(others.len(), "change");
-        served.why = format!("{} is pending: {because}{others}", without_hashes(name));
+        served.why = format!("{} is pending: {because}{others}", PlainName::of(name));
         served.blame = first_object_named_in(context, &served.why);
     } else if sent.as_ref() == Some(&latest) {
         served.why = "update sent, not acknowledged yet".to_owned();

@@ -6,11 +6,13 @@ use gateway_api::kubernetes::metadata::{Object as _, ObjectMeta};
 use gateway_api::raw_object::RawKind;
 use gateway_findings::columns::{FindingTraits, RequestEffect};
 use gateway_findings::extension_kind::{EXTENSION, query_matches};
+use gateway_findings::link::StatedCause;
 use gateway_findings::problem::{EvidenceKind, LayerResult, reported};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{
     API_VERSION, Finding, Layer, LayerCode, LayerName, ReportSource, ReportedObject, Severity, Verdict,
 };
+use gateway_findings::words::quotes;
 use gateway_findings::{catalogue, words};
 use gateway_resources::Resources;
 use gateway_translate::decision::RouteFragment;
@@ -67,6 +69,10 @@ pub struct StatusRow {
     pub why: String,
     /// The code of the finding that explains the state.
     pub code: Option<String>,
+    /// The findings that `why` states, beginning with the one that decides the state.
+    pub causes: Vec<StatedCause>,
+    /// How many more errors `why` only counts.
+    pub more_errors: Option<usize>,
 }
 
 /// The state of an object, worst first.
@@ -132,6 +138,26 @@ impl StatusRow {
     /// Whether no data from proxies could change this row. Such rows come first.
     pub fn is_final(&self) -> bool {
         self.state == ObjectState::Broken && self.layer <= Some(LayerName::Ir)
+    }
+
+    /// `finding` as a cause of this row.
+    pub fn cause_for(&self, finding: &Finding) -> StatedCause {
+        StatedCause {
+            finding: Some(finding.id()),
+            text: whole_cause(&self.object, finding),
+        }
+    }
+
+    /// States `cause` after the row's other causes.
+    pub fn add_cause(&mut self, cause: StatedCause) {
+        self.why = format!("{}; also, {}", self.why, cause.text);
+        self.causes.push(cause);
+    }
+
+    /// Says that the object has `count` errors that the row doesn't state.
+    pub fn count_more_errors(&mut self, count: usize) {
+        self.why = format!("{}; and {}", self.why, words::count(count, "more error"));
+        self.more_errors = Some(count);
     }
 }
 
@@ -273,21 +299,21 @@ fn add_other_errors(row: &mut StatusRow, layer: &Layer) {
     let mut seen = BTreeSet::new();
     let mut others = Vec::new();
     for finding in &layer.findings {
-        if finding.severity == Severity::Error && !row.why.contains(&finding.cause) && seen.insert(&finding.cause) {
+        if finding.severity == Severity::Error && !quotes(&row.why, &finding.cause) && seen.insert(&finding.cause) {
             others.push(finding);
         }
     }
     for finding in others.iter().take(MAX_OTHER_ERRORS) {
-        row.why = format!("{}; also, {}", row.why, whole_cause(&row.object, finding));
+        row.add_cause(row.cause_for(finding));
     }
     if let unnamed @ 1.. = others.len().saturating_sub(MAX_OTHER_ERRORS) {
-        row.why = format!("{}; and {}", row.why, words::count(unnamed, "more error"));
+        row.count_more_errors(unnamed);
     }
 }
 
 /// The cause of `finding`, which also names the object to change if that isn't `subject`.
 fn whole_cause(subject: &ReportedObject, finding: &Finding) -> String {
-    if finding.object.is_same_object(subject) || finding.cause.contains(&finding.object.key()) {
+    if finding.object.is_same_object(subject) || quotes(&finding.cause, &finding.object.key()) {
         finding.cause.clone()
     } else {
         format!("{}: {}", finding.object, finding.cause)
@@ -296,7 +322,7 @@ fn whole_cause(subject: &ReportedObject, finding: &Finding) -> String {
 
 /// Why `subject` is broken. The `summary` of its layer may only say where, so the cause of `error` replaces it.
 fn broken_reason(subject: &ReportedObject, summary: &str, error: &Finding) -> String {
-    if summary.contains(&error.cause) {
+    if quotes(summary, &error.cause) {
         summary.to_owned()
     } else if FindingTraits::of_code(&error.code).means(RequestEffect::EarlierVersionServes) {
         // Only the summary says that a change was refused.
@@ -392,6 +418,8 @@ fn add_route_rows(context: &ExplainContext<'_>, fragment: &RouteFragment, rows: 
         if let Some(why) = route::served_elsewhere(context, fragment, parent) {
             row.state = ObjectState::Foreign;
             row.why = why;
+            row.causes.clear();
+            row.more_errors = None;
             cause = None;
         }
         rows.push((row, cause));
@@ -601,14 +629,36 @@ pub fn row(object: ReportedObject, parent: String, layers: &[Layer], is_live: bo
         why = if why.is_empty() { note } else { format!("{why}; {note}") };
     }
 
-    StatusRow {
+    let mut row = StatusRow {
         object,
         parent,
         state,
         layer: layer.map(|layer| layer.name),
         why,
         code: finding.or(warning).map(|finding| finding.code.clone()),
+        causes: Vec::new(),
+        more_errors: None,
+    };
+    if let (ObjectState::Broken | ObjectState::Warning, Some(layer), Some(deciding)) = (state, layer, finding) {
+        row.causes = stated_causes(&row, layer, deciding);
     }
+    row
+}
+
+/// The `deciding` finding of `row`, and the other errors of its `layer` that the layer's summary has brought into the row.
+fn stated_causes(row: &StatusRow, layer: &Layer, deciding: &Finding) -> Vec<StatedCause> {
+    let mut causes = vec![row.cause_for(deciding)];
+    let mut seen = BTreeSet::from([&deciding.cause]);
+    for finding in &layer.findings {
+        if finding.severity == Severity::Error
+            && quotes(&row.why, &finding.cause)
+            && !quotes(&deciding.cause, &finding.cause)
+            && seen.insert(&finding.cause)
+        {
+            causes.push(row.cause_for(finding));
+        }
+    }
+    causes
 }
 
 /// `EGX-5123 is acknowledged`; `None` if no finding of `layers` is.
@@ -651,7 +701,7 @@ mod tests {
             (broken.state, broken.layer, broken.why.as_str()),
             (ObjectState::Broken, Some(LayerName::Warming), "cold")
         );
-        let finding = catalogue::FOREIGN_CLASS.found(subject.clone(), "of another controller");
+        let finding = catalogue::FOREIGN_CLASS.finding(subject.clone(), "of another controller");
         let foreign = row(
             subject.clone(),
             String::new(),
@@ -683,7 +733,7 @@ mod tests {
     #[test]
     fn warning_outranks_an_unknown_layer_only_without_live_evidence() {
         let subject = gateway_fixtures::checkout_route();
-        let findings = vec![catalogue::NO_ADDRESS.found(subject.clone(), "it has no address")];
+        let findings = vec![catalogue::NO_ADDRESS.finding(subject.clone(), "it has no address")];
         let layers = [
             Layer::unknown(LayerName::Delivery, "1 of 2"),
             Layer {

@@ -32,7 +32,8 @@ pub fn of_rule(
     // Many requests of a preview may lead to one Route.
     let place = (route.kind, route.key.clone(), ir_key.to_owned(), listener.to_owned());
     let mut route_layers = context
-        .memo
+        .indexes
+        .traced_layers
         .get(&place, || route::layers(context, route, &[&parent]))
         .to_vec();
     let has_several_rules = route.kind.is_http() && parent.rules > 1;

@@ -19,17 +19,12 @@ use gateway_reports::traffic::rule::ServedRule;
 use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::policies::attachment::applied::PolicySettings;
 
-use crate::deciding;
 use crate::report::{ExpectedResponse, Trace, TracedBackend};
 
 /// `trace` with the cause and the fixes of `problem`.
-pub(crate) fn with_cause(problem: &Problem, trace: Trace) -> Trace {
-    let finding = Finding::from(problem.clone());
-    Trace {
-        cause: Some(deciding::cause_of(&finding)),
-        fix: finding.fix,
-        ..trace
-    }
+pub(crate) fn with_cause(problem: &Problem, mut trace: Trace) -> Trace {
+    trace.decide_by(&Finding::from(problem.clone()));
+    trace
 }
 
 /// Whether `problem` says that the Gateway's Service doesn't lead to the listener.
@@ -72,7 +67,7 @@ pub(crate) fn rule_results(context: &ExplainContext<'_>, trace: &Trace) -> Optio
     Some(layers)
 }
 
-/// The same, with what their source adds and leaves unknown.
+/// The layers of that rule, with what their source adds and leaves unknown.
 fn rule_layers(context: &ExplainContext<'_>, trace: &Trace) -> Option<Vec<LayerResult>> {
     let route = trace.winner()?.object.as_ref()?;
     Some(traced_layers::with_source(
@@ -98,6 +93,7 @@ pub(crate) fn with_configuration_cause(context: &ExplainContext<'_>, trace: Trac
         Some((_, error)) => with_cause(error, trace),
         None => Trace {
             cause: Some(trace.answer.text.clone()),
+            decided_by: None,
             ..trace
         },
     }
@@ -257,7 +253,7 @@ pub(crate) fn after_success(context: &ExplainContext<'_>, trace: Trace) -> Trace
 /// What `explain` has for the rule and the listener of a trace.
 struct TracedProblems {
     of_rule: Vec<Problem>,
-    /// Those that the rule doesn't have.
+    /// The listener's problems that the rule doesn't have.
     of_listener: Vec<Problem>,
     /// The layers that decide the verdict: those of the rule, or else of the listener.
     layers: Vec<LayerResult>,
@@ -325,6 +321,7 @@ pub(crate) fn with_redirect_loop_cause(context: &ExplainContext<'_>, why: &str, 
     }
     Trace {
         cause: Some(format!("the redirect loops: {why} ({})", USELESS_REDIRECT.code())),
+        decided_by: None,
         fix: vec!["narrow the match of a rule that redirects, or change its target".into()],
         ..trace
     }

@@ -85,8 +85,7 @@ fn for_owner(context: &ExplainContext<'_>, owner: &Owner, gateway: &ObjectKey, m
         _ => {
             doubt.get_or_insert_with(|| format!("Gateway API leaves this response to {}", owner.label));
             trace.answer = ExpectedResponse::without_status("unknown");
-            trace.cause = None;
-            trace.fix.clear();
+            trace.replace_cause(None, Vec::new());
         }
     }
 

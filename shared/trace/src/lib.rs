@@ -16,7 +16,6 @@ pub mod backend;
 mod cause;
 mod client;
 mod connection;
-pub mod deciding;
 mod entry_point;
 mod envoy_headers;
 pub mod filters;
@@ -796,7 +795,13 @@ fn trace_without_route(
     }
 
     trace.cause = Some(describe_served_hosts(configuration, request.host()));
-    trace.fix.push(fix_for_unknown_host(context, request.host()).into());
+    let host = request.host();
+    trace.fix_refers_to = route_with_hostname(context, host);
+    let fix = match &trace.fix_refers_to {
+        Some(route) => route.explain_command().to_string(),
+        None => format!("add {host} to `spec.hostnames` of a Route, or correct the URL"),
+    };
+    trace.fix.push(fix.into());
     trace.with_local_reply(404, "no route for this host")
 }
 
@@ -816,16 +821,14 @@ fn describe_served_hosts(configuration: &RouteConfiguration, requested: &str) ->
     format!("there are routes for {}, and none for {requested}", domains.join(", "))
 }
 
-/// Suggests explaining an HTTPRoute that names `host`, or else adding the host to one.
-fn fix_for_unknown_host(context: &ExplainContext<'_>, host: &str) -> String {
+/// The first HTTPRoute that names `host`, and that the caller may list.
+fn route_with_hostname(context: &ExplainContext<'_>, host: &str) -> Option<ReportedObject> {
     let routes = context.outcome.resources.http_routes().iter();
     let naming_host = routes
         .filter(|route| route.spec.hostnames.iter().any(|name| name == host))
         .map(|route| route.key());
-    match context.visible("httproutes", naming_host).first() {
-        Some(ObjectKey { namespace, name }) => ShellCommand::explain("HTTPRoute", namespace, name).to_string(),
-        None => format!("add {host} to `spec.hostnames` of a Route, or correct the URL"),
-    }
+    let visible = context.visible("httproutes", naming_host);
+    Some(context.subject("HTTPRoute", visible.first()?))
 }
 
 /// The trace of a request that is forwarded to a backend.

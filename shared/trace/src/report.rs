@@ -5,10 +5,11 @@ use std::net::IpAddr;
 use gateway_evidence::grpc_status;
 use gateway_findings::columns::{FindingTraits, RequestEffect};
 use gateway_findings::fix::Fix;
+use gateway_findings::link::FindingId;
 use gateway_findings::report::{API_VERSION, Finding, ReportSource, ReportedObject, Severity, Verdict};
+use gateway_findings::words::quotes;
 
 use crate::client::LocalRejection;
-use crate::deciding;
 use crate::request::Request;
 
 /// The limit on non-matching routes that are listed: a host can have thousands.
@@ -62,11 +63,15 @@ pub struct Trace {
     pub answer: ExpectedResponse,
     /// Why the request fails.
     pub cause: Option<String>,
+    /// The finding that `cause` is taken from.
+    pub decided_by: Option<FindingId>,
     /// Suggested fixes, the likeliest first.
     pub fix: Vec<Fix>,
+    /// The Route that a fix says to explain, because it has the request's hostname.
+    pub fix_refers_to: Option<ReportedObject>,
     /// The errors and warnings that `explain` has for the rule that takes the request.
     pub findings: Vec<Finding>,
-    /// Its further errors and warnings for the listener.
+    /// The further errors and warnings that `explain` has for the listener.
     pub listener_findings: Vec<Finding>,
     /// Why it is unknown which rule takes the request, or whether the proxies serve that rule.
     pub unknown: Option<String>,
@@ -409,6 +414,8 @@ impl Trace {
             sent: None,
             answer: ExpectedResponse::without_status(""),
             cause: None,
+            decided_by: None,
+            fix_refers_to: None,
             fix: Vec::new(),
             findings: Vec::new(),
             listener_findings: Vec::new(),
@@ -452,7 +459,40 @@ impl Trace {
     pub(crate) fn without_answer(mut self, text: &str, cause: String) -> Self {
         self.answer.text = text.to_owned();
         self.cause = Some(cause);
+        self.decided_by = None;
         self
+    }
+
+    /// Replaces the cause and the fixes with those of no finding.
+    pub fn replace_cause(&mut self, cause: Option<String>, fix: Vec<Fix>) {
+        self.cause = cause;
+        self.decided_by = None;
+        self.fix = fix;
+        self.fix_refers_to = None;
+    }
+
+    /// Replaces the cause and the fixes with those of `finding`.
+    pub fn decide_by(&mut self, finding: &Finding) {
+        self.replace_cause(Some(cause_of(finding)), finding.fix.clone());
+        self.decided_by = Some(finding.id());
+    }
+
+    /// The listed finding that decides the trace, and its position among those of the rule and then the listener.
+    ///
+    /// If the cause is from a live request, that is the nearest finding with the same code.
+    pub fn deciding_finding(&self) -> Option<(usize, &Finding)> {
+        let id = self.decided_by.as_ref()?;
+        let findings = self.findings.iter().chain(&self.listener_findings).enumerate();
+        let with_code = findings.filter(|(_, finding)| finding.code == id.code);
+        with_code.min_by_key(|(_, finding)| {
+            let has_other_words = self.cause != Some(cause_of(finding));
+            (finding.id() != *id, has_other_words, finding.fix != self.fix)
+        })
+    }
+
+    /// Whether the cause already has `sentence`.
+    pub(crate) fn cause_quotes(&self, sentence: &str) -> bool {
+        self.cause.as_ref().is_some_and(|cause| quotes(cause, sentence))
     }
 
     /// The route that takes the request.
@@ -514,7 +554,7 @@ impl Trace {
     /// The findings that neither the cause nor a backend's notes repeat.
     pub fn other_findings(&self) -> impl Iterator<Item = &Finding> {
         let findings = self.findings.iter().chain(&self.listener_findings);
-        let decided_by = deciding::find(self.cause.as_deref(), &self.fix, findings.clone()).map(|(_, found)| found);
+        let decided_by = self.deciding_finding().map(|(_, found)| found);
         findings.filter(move |finding| !self.already_shows(finding, decided_by))
     }
 
@@ -522,13 +562,13 @@ impl Trace {
     fn already_shows(&self, finding: &Finding, decided_by: Option<&Finding>) -> bool {
         let is_in_cause = match decided_by {
             Some(decided_by) if decided_by.code == finding.code => decided_by.cause == finding.cause,
-            _ => deciding::quotes(self.cause.as_deref(), &finding.cause),
+            _ => self.cause_quotes(&finding.cause),
         };
         if is_in_cause {
             return true;
         }
         let mut notes = self.backends.iter().flat_map(|backend| &backend.notes);
-        notes.any(|note| note.contains(&finding.cause))
+        notes.any(|note| quotes(note, &finding.cause))
     }
 
     /// The mark for the predicted answer.
@@ -566,6 +606,11 @@ impl Trace {
     }
 }
 
+/// The cause of a trace that `finding` decides.
+fn cause_of(finding: &Finding) -> String {
+    format!("{} ({})", finding.cause, finding.code)
+}
+
 #[cfg(test)]
 mod tests {
     use gateway_findings::catalogue::NO_SUCH_BACKEND;
@@ -582,14 +627,14 @@ mod tests {
             origin: None,
         };
         NO_SUCH_BACKEND
-            .found(route, format!("Service shop/cart has no port {port}"))
+            .finding(route, format!("Service shop/cart has no port {port}"))
             .fix(format!("add port {port}"))
     }
 
     #[test]
     fn cause_hides_only_its_own_finding_among_those_with_its_code() {
         let mut trace = Trace::new(&Request::parse("GET", "h", &[], None).unwrap());
-        trace.cause = Some(deciding::cause_of(&missing_port(80)));
+        trace.decide_by(&missing_port(80));
         trace.fix = missing_port(80).fix;
         trace.findings = vec![missing_port(8), missing_port(80)];
         assert_eq!(Vec::from_iter(trace.other_findings()), [&missing_port(8)]);

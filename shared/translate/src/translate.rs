@@ -20,8 +20,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::budget::admission::{self, Admission};
 use super::budget::cost::Cost;
 use super::budget::large_policies::LargePolicies;
-use super::budget::ledger::{Claim, Ledger, Usage};
 use super::budget::limits::Limits;
+use super::budget::sums::{Claim, NamespaceSums, Usage};
 use super::decision::{ParentOutcome, RouteFragment, RouteKind};
 use super::engine::assembly::{Assembly, ListenerSummary, RouteId};
 use super::engine::changes::Changes;
@@ -162,7 +162,7 @@ pub struct TranslationCache {
     /// By IR key.
     certificates: FxHashMap<Arc<str>, CertificateCache>,
     assembly: Assembly,
-    ledger: Ledger,
+    sums: NamespaceSums,
     last: Translation,
 }
 
@@ -383,7 +383,7 @@ fn update_fleet(
     let view = TrackedResources::new(of_fleet.as_ref().unwrap_or(resources), &no_attachments, config);
     let mut certificates = cache.certificates.remove(&plan.ir_key).unwrap_or_default();
     view.swap_certificates(&mut certificates);
-    let fleet = fleets::fleet(&view, own_plan.as_ref().unwrap_or(plan));
+    let fleet = fleets::build_fleet(&view, own_plan.as_ref().unwrap_or(plan));
     view.swap_certificates(&mut certificates);
     cache
         .certificates
@@ -460,24 +460,24 @@ fn update_routes(
     touched: &mut FxHashSet<Arc<str>>,
     cache: &mut TranslationCache,
 ) {
-    let mut ledger = std::mem::take(&mut cache.ledger);
+    let mut sums = std::mem::take(&mut cache.sums);
     for id in stale_routes(changes, cache) {
-        ledger.release(&id);
+        sums.release(&id);
         let view = cache.route_view(resources, config);
         match admission::age_and_limits(&view, resources, &id) {
-            Some((created, limits)) => ledger.enqueue(id, created, limits),
+            Some((created, limits)) => sums.enqueue(id, created, limits),
             None => cache.remove_route(&id, touched),
         }
     }
     let mut large_policies = BTreeMap::new();
-    ledger.settle(|id, room| {
+    sums.settle(|id, room| {
         let Some((admission, reads)) = cache.admit_route(resources, config, id, room, &mut large_policies) else {
             return Claim::default();
         };
         cache.store_route(id.clone(), admission.fragment, &reads, touched);
         admission.claim
     });
-    cache.ledger = ledger;
+    cache.sums = sums;
 }
 
 /// Whether the routes that differ in `after` add more than one namespace may have in `before`, with half as much again
@@ -501,14 +501,14 @@ fn cost_of_routes(resources: &Resources, config: &Config, routes: &[RouteId], ce
     update_fleets(resources, config, &classes, &mut Changes::default(), &mut cache);
     let view = || cache.route_view(resources, config);
 
-    let mut ledger = Ledger::default();
+    let mut sums = NamespaceSums::default();
     for id in routes {
         if let Some((created, limits)) = admission::age_and_limits(&view(), resources, id) {
-            ledger.enqueue(id.clone(), created, limits);
+            sums.enqueue(id.clone(), created, limits);
         }
     }
     let mut sum = Cost::ZERO;
-    ledger.settle(|id, room| {
+    sums.settle(|id, room| {
         if ceiling.is_none_or(|ceiling| sum.fits(ceiling))
             && let Some(Admission { claim, cost, .. }) = admission::admit(&view(), resources, id, room)
         {

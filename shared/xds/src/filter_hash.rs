@@ -25,9 +25,7 @@ use super::message::pb::listener::filter::ConfigType;
 use super::message::pb::listener::{Filter, Listener};
 use super::table::{Resource, ResourceType, ResourcesOfType, XdsResourceChange, XdsResources};
 use super::telemetry::request_log::{add_request_logs, connection_log, request_log, short_request_logs};
-
-/// The separator between a route configuration's name and the filter hash. Object names can't contain it.
-const HASH_SEPARATOR: char = '~';
+use crate::table::hashed_name::{HASH_SEPARATOR, PlainName};
 
 /// What connection managers get after patches and extension servers, which expect those of Envoy Gateway.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -80,12 +78,6 @@ impl ListenerAdditions {
     }
 }
 
-/// The *plain name* of a resource, as Envoy Gateway names it: without its content hash and, for a route configuration,
-/// its filter hash.
-pub fn without_hashes(name: &str) -> &str {
-    name.split_once(HASH_SEPARATOR).map_or(name, |(plain, _)| plain)
-}
-
 /// Adds the filter hash to the names of the route configurations in `table`, and to the listeners' references to them.
 /// The connection managers that are rewritten for this also get `additions`.
 pub(super) fn add_filter_hashes(table: &mut XdsResources, additions: ListenerAdditions, cache: &mut FilterHashCache) {
@@ -106,7 +98,7 @@ fn name_with_filter_hash(name: &str, manager: &HttpConnectionManager, chain_sett
 pub fn with_plain_names(table: &XdsResources) -> XdsResources {
     let mut table = table.clone();
     FilterHashCache::default().rename(&mut table, ListenerAdditions::default(), |name, _, _| {
-        without_hashes(name).to_owned()
+        PlainName::of(name).as_str().to_owned()
     });
     table
 }

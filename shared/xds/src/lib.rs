@@ -2,6 +2,7 @@
 //!
 //! [`translate`] is the way in; `translate.rs` reads like its table of contents. Every Envoy feature is a file.
 
+mod aliases;
 mod cluster;
 mod extension_hooks;
 mod filter_hash;
@@ -30,7 +31,7 @@ pub use cluster::dns::{dns_names, without_dns_wait};
 pub use cluster::empty::NAME as EMPTY_CLUSTER;
 pub use cluster::external_service::service_cluster;
 pub use extension_hooks::{FAILED_CLOSED, FAILED_OPEN, HookResults, hook_response_error, objects_in};
-pub use filter_hash::{with_plain_names, without_hashes};
+pub use filter_hash::with_plain_names;
 pub use http_filters::compression::compressor_library;
 pub use http_filters::http_filter_effects;
 #[doc(hidden)]
@@ -42,7 +43,7 @@ pub use route::host_guards::is_well_formed_host;
 pub use route::misdirected::is_misdirected_host;
 pub use route::retry::RETRY_ON_HEADER;
 pub use table::cache::XdsBuildCache;
-pub use table::hashed_name::{HASH_MARK, with_usual_names, without_content_hash};
+pub use table::hashed_name::{HASH_MARK, PlainName, UsualName, with_usual_names};
 #[doc(hidden)]
 pub use table::metadata_scope::MetadataScope;
 pub use telemetry::access_log::DEFAULT_FIELDS as DEFAULT_LOG_FIELDS;

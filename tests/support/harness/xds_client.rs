@@ -12,9 +12,9 @@ use envoy_types::pb::envoy::service::discovery::v3::aggregated_discovery_service
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DeltaDiscoveryResponse};
 use envoy_types::pb::google::rpc::Status;
 use gateway_pipeline_tests::proxy_config::referenced_names;
+use gateway_xds::UsualName;
 use gateway_xds::message::json::to_json;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
-use gateway_xds::without_content_hash;
 use serde_json::Value;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
@@ -72,7 +72,7 @@ impl ReceivedResources {
 
     /// One resource, by its usual name.
     pub fn get(&self, kind: ResourceType, name: &str) -> Option<&Value> {
-        let (_, resource) = self.of(kind).find(|(sent, _)| without_content_hash(sent) == name)?;
+        let (_, resource) = self.of(kind).find(|(sent, _)| UsualName::of(sent).as_str() == name)?;
         Some(resource)
     }
 

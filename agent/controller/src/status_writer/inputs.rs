@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gateway_agent_support::telemetry::trace::Trace;
+use gateway_agent_support::telemetry::trace::SpanScope;
 use gateway_api::config::Config;
 use gateway_api::status::live::LiveFleets;
 use gateway_api::status::merge::DesiredStatus;
@@ -96,7 +96,7 @@ impl StatusInputs {
     }
 
     /// The trace of the translation, if it is recorded and the translation has replaced that of `before`.
-    pub(super) fn trace_since(&self, before: Option<&Self>) -> Option<&Trace> {
+    pub(super) fn trace_since(&self, before: Option<&Self>) -> Option<&SpanScope> {
         let is_new = !Arc::ptr_eq(&before?.translated, &self.translated);
         let trace = &self.translated.trace;
         (is_new && trace.is_recording()).then_some(trace)

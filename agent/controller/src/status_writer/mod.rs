@@ -17,7 +17,7 @@ use std::time::Instant;
 use gateway_agent_provider::kube::StatusCache;
 use gateway_agent_support::metrics::Metrics;
 use gateway_agent_support::program::waiting::{changed, sleep_until};
-use gateway_agent_support::telemetry::trace::Trace;
+use gateway_agent_support::telemetry::trace::SpanScope;
 use gateway_api::config::Config;
 use gateway_api::status::live::LiveFleets;
 use gateway_translate::status::subjects::{StatusSubject, StatusSubjectKind};
@@ -127,7 +127,7 @@ struct StatusWork {
     inputs: Option<Arc<StatusInputs>>,
     queue: StatusQueue,
     /// The trace of the change that queued an object.
-    traces: HashMap<StatusSubject, Trace>,
+    traces: HashMap<StatusSubject, SpanScope>,
     updates: JoinSet<WriteResult>,
     /// The object that each task of `updates` works on.
     subjects: HashMap<task::Id, StatusSubject>,

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::UNIX_EPOCH;
 
 use gateway_agent_provider::kube::StatusCache;
-use gateway_agent_support::telemetry::trace::Trace;
+use gateway_agent_support::telemetry::trace::SpanScope;
 use gateway_api::kubernetes::metadata::{Object as _, Timestamp};
 use gateway_api::status::merge::merge;
 use gateway_translate::fleets::classes::FINALIZER;
@@ -50,7 +50,7 @@ impl StatusUpdater {
         &self,
         subject: &StatusSubject,
         inputs: &Arc<StatusInputs>,
-        trace: &Trace,
+        trace: &SpanScope,
     ) -> WriteResult {
         let kind = subject.kind.names().kind;
         let started = std::time::Instant::now();

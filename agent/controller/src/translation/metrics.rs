@@ -184,7 +184,7 @@ mod tests {
             outcome,
             loaded,
             at: Instant::now(),
-            trace: gateway_agent_support::telemetry::trace::Trace::default(),
+            trace: gateway_agent_support::telemetry::trace::SpanScope::default(),
         })));
         assert_eq!(depth(), 0.0);
         provide.send_replace(Some(Arc::default()));

@@ -9,8 +9,8 @@ use gateway_agent_support::metrics::Metrics;
 use gateway_agent_support::program::clock::Clock;
 use gateway_agent_support::program::tasks::spawn;
 use gateway_agent_support::program::waiting::changed;
-use gateway_agent_support::telemetry::trace::{Span, Trace};
-use gateway_agent_xds::cache::{FleetMetadata, PublishResult, Snapshot, SnapshotCache};
+use gateway_agent_support::telemetry::trace::{Span, SpanScope};
+use gateway_agent_xds::cache::{FleetMetadata, PublishResult, ServedSnapshot, SnapshotCache};
 use gateway_agent_xds::metrics::XdsMetrics;
 use gateway_api::config::Config;
 use gateway_api::envoy_gateway::RuntimeFlags;
@@ -30,20 +30,20 @@ use tracing::{debug, error, info, warn};
 use crate::host_ports::PortOwners;
 use crate::rate_limit::publisher::RateLimitPublisher;
 use crate::translation::change_wait::ChangeWait;
+use crate::translation::deleted_proxies::RetainedProxies;
 use crate::translation::endpoints::{SharedFollower, beside_other_tasks};
 use crate::translation::first_wait::{FirstWait, RECHECK_INTERVAL, RestoringKinds};
 use crate::translation::observer::{TranslatedObjects, TranslationObserver};
 use crate::translation::quarantine::Quarantine;
-use crate::translation::retention::RetainedProxies;
 pub use crate::translation::shared_cache::SharedCache;
 
 mod change_wait;
+pub(crate) mod deleted_proxies;
 mod endpoints;
 pub mod first_wait;
 pub mod metrics;
 pub mod observer;
 pub mod quarantine;
-pub(crate) mod retention;
 mod shared_cache;
 
 /// The longest time between translations, in case the system clock is changed.
@@ -65,7 +65,7 @@ pub struct PublishedTranslation {
     /// When it was published.
     pub at: Instant,
     /// The trace of the change, for the spans of the writes that it causes.
-    pub trace: Trace,
+    pub trace: SpanScope,
 }
 
 /// A watch of the latest translation; `None` before the first.
@@ -91,7 +91,7 @@ pub struct TranslationOutputs {
     /// Gives the rate limit service its rules, if there is such a service.
     pub rate_limits: Option<Arc<Mutex<RateLimitPublisher>>>,
     /// Starts the trace of each change.
-    pub tracer: Trace,
+    pub tracer: SpanScope,
 }
 
 /// The channels for requesting and receiving external data.
@@ -281,7 +281,7 @@ impl Translator {
         loaded: &LoadedObjects,
         now: Option<Timestamp>,
         answers: &Arc<Externals>,
-        trace: &Trace,
+        trace: &SpanScope,
     ) -> Option<PipelineOutput> {
         let mut span = trace.span("translate", Instant::now());
         span.set_count("gateway.objects", loaded.resources.len());
@@ -405,7 +405,7 @@ struct Round {
     /// When its input arrived.
     seen: SystemTime,
     started: Instant,
-    trace: Trace,
+    trace: SpanScope,
 }
 
 /// Publishes the outcome of a round. A fleet without a usable new snapshot keeps its current one.
@@ -492,7 +492,7 @@ fn keeps_snapshot(outcome: &PipelineOutput, key: &str) -> bool {
 fn publish_snapshots(
     outcome: &PipelineOutput,
     now: SystemTime,
-    trace: &Trace,
+    trace: &SpanScope,
     follower: &SharedFollower,
     outputs: &TranslationOutputs,
 ) -> Vec<Arc<str>> {
@@ -512,7 +512,7 @@ fn publish_snapshots(
 
         let previous = outputs.snapshots.get(key);
         let started = Instant::now();
-        let mut served = Snapshot::new(Arc::clone(key), Arc::clone(tables.wire()), now);
+        let mut served = ServedSnapshot::new(Arc::clone(key), Arc::clone(tables.wire()), now);
         served.envoy = Some(outcome.envoy_version(key));
         served.metadata = FleetMetadata {
             translated: Arc::clone(tables.table()),
@@ -546,7 +546,7 @@ fn drain_time(translation: &Translation, key: &str) -> Option<Duration> {
 }
 
 /// Logs that the fleet `key` has got its first reader of metadata, or lost its last.
-fn log_metadata_readers(key: &str, previous: Option<&Snapshot>, snapshot: &pipeline::Snapshot) {
+fn log_metadata_readers(key: &str, previous: Option<&ServedSnapshot>, snapshot: &pipeline::Snapshot) {
     let had_readers = previous.is_some_and(|previous| previous.metadata.scope != MetadataScope::None);
     match snapshot.metadata_readers.first() {
         Some(reader) if !had_readers => info!(ir_key = %key, %reader, "sending metadata to the proxies"),
@@ -581,7 +581,7 @@ fn log_filter_slots(before: Option<&PipelineOutput>, after: &PipelineOutput) {
 }
 
 /// Reports in the log, the metrics and the trace that the new configuration of the fleet `key` is invalid.
-fn report_held_back(key: &str, reason: &HeldBack, trace: &Trace, outputs: &TranslationOutputs) {
+fn report_held_back(key: &str, reason: &HeldBack, trace: &SpanScope, outputs: &TranslationOutputs) {
     let fault = reason.faults.first().map(ToString::to_string).unwrap_or_default();
     if outputs.snapshots.get(key).is_some() {
         warn!(ir_key = %key, fault, "the new configuration is invalid; still serving the previous snapshot");
@@ -618,7 +618,7 @@ fn remove_unused_snapshots(
 }
 
 /// Records the span of publishing `table` for the fleet `key`.
-fn trace_publication(trace: &Trace, key: &str, table: &XdsResources, started: Instant) {
+fn trace_publication(trace: &SpanScope, key: &str, table: &XdsResources, started: Instant) {
     if !trace.is_recording() {
         return;
     }
@@ -694,7 +694,7 @@ mod tests {
             xds_metrics,
             ports: None,
             rate_limits: None,
-            tracer: Trace::default(),
+            tracer: SpanScope::default(),
         }
     }
 
@@ -702,7 +702,7 @@ mod tests {
         let round = Round {
             seen: SystemTime::now(),
             started: Instant::now(),
-            trace: Trace::default(),
+            trace: SpanScope::default(),
         };
         let follower = SharedFollower::new(watch::channel(None).1, Arc::default());
         publish(outcome, Arc::default(), round, &follower, outputs);

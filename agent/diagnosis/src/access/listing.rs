@@ -299,6 +299,8 @@ mod tests {
             layer: None,
             why: String::new(),
             code: None,
+            causes: Vec::new(),
+            more_errors: None,
         }
     }
 

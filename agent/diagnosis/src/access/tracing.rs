@@ -55,6 +55,12 @@ pub async fn redact(mut trace: Trace, requester: &Requester) -> Result<Trace, St
         trace.filters.clear();
     }
 
+    // The links name only what is left.
+    trace.decided_by = trace.deciding_finding().map(|(_, finding)| finding.id());
+    if trace.fix.is_empty() {
+        trace.fix_refers_to = None;
+    }
+
     redact_access_log_entries(&mut trace, requester).await?;
     Ok(trace)
 }
@@ -114,10 +120,10 @@ fn hide_other_gateways(trace: &mut Trace) {
     let port = trace.request.port;
     // There is a fix only if a Gateway has the port.
     if trace.fix.is_empty() {
-        replace_if_set(&mut trace.cause, &format!("no matching Gateway listens on port {port}"));
+        replace_cause(trace, &format!("no matching Gateway listens on port {port}"));
     } else {
         let cause = format!("a Gateway has port {port}, but can't be served as written");
-        replace_if_set(&mut trace.cause, &cause);
+        replace_cause(trace, &cause);
         trace.fix = vec!["run `kubectl gateway status`, or ask the owner of your Route's Gateway".into()];
     }
 }
@@ -129,7 +135,7 @@ fn hide_listener_findings(trace: &mut Trace) {
         .iter()
         .any(|finding| finding.severity == Severity::Error)
     {
-        replace_if_set(&mut trace.cause, "details require permission to get the Gateway");
+        replace_cause(trace, "details require permission to get the Gateway");
         trace.fix.clear();
     }
     trace.listener_findings.clear();
@@ -150,7 +156,7 @@ fn hide_gateway(trace: &mut Trace) {
     );
     // Without a matching host, the cause lists the Gateway's hostnames.
     if trace.host.is_none() {
-        replace_if_set(&mut trace.cause, "details require permission to get the Gateway");
+        replace_cause(trace, "details require permission to get the Gateway");
     }
     // Fix actions would reveal the name of the proxy Deployment.
     trace.fix.retain(|fix| fix.action.is_none());
@@ -164,7 +170,7 @@ fn hide_effects_of_winner(trace: &mut Trace) {
     trace.backends.clear();
     trace.sent = None;
     trace.fix.clear();
-    replace_if_set(&mut trace.cause, "details require permission to get the Route");
+    replace_cause(trace, "details require permission to get the Route");
     // It may name a policy of the Route. Without the Gateway, it is hidden already.
     if trace.gateway.is_some() {
         replace_if_set(&mut trace.unknown, "details require permission to get the Route");
@@ -172,6 +178,12 @@ fn hide_effects_of_winner(trace: &mut Trace) {
     if trace.answer.status.is_none() {
         trace.answer.text = "the backend's response".to_owned();
     }
+}
+
+/// Replaces the cause of `trace`, if it has one. Its finding may be about an object that the requester may not read.
+fn replace_cause(trace: &mut Trace, replacement: &str) {
+    replace_if_set(&mut trace.cause, replacement);
+    trace.decided_by = None;
 }
 
 fn replace_if_set(text: &mut Option<String>, replacement: &str) {

@@ -123,7 +123,8 @@ fn add_rates(graph: &mut Graph, totals: &Timeline) {
     let suffix = |requests: u64| format!(" · {}/s", timeline::rate(requests, totals.seconds));
     for node in graph.nodes.iter_mut().filter(|node| node.tier == Tier::Route) {
         if let Some(requests) = node
-            .grouped_namespace()
+            .grouped_namespace
+            .as_deref()
             .and_then(|namespace| grouped.get(namespace).copied())
         {
             node.why.push_str(&suffix(requests));
@@ -141,7 +142,7 @@ struct ObjectPageLinks {
 
 impl NodeLinks for ObjectPageLinks {
     fn to(&self, node: &Node) -> Option<String> {
-        match node.grouped_namespace() {
+        match node.grouped_namespace.as_deref() {
             Some(namespace) => Some(graph_url(namespace, true)),
             None if node.stands_for.is_some() => self.unfolded.clone(),
             None => node.object.as_ref().and_then(object_url),

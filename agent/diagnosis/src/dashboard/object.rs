@@ -145,6 +145,7 @@ fn content(report: &Report, history: &Markup, graph: &Graph) -> Markup {
         policies,
         became,
         source: _,
+        quarantine: _,
     } = report;
     let headline = Headline::of(report);
     html! {
@@ -249,6 +250,8 @@ fn finding_details(finding: &Finding, page_object: &ReportedObject) -> Markup {
         evidence,
         fix,
         docs: _,
+        refers_to: _,
+        hostnames: _,
     } = finding;
     let is_elsewhere = object.kind != page_object.kind || object.key() != page_object.key();
     html! {

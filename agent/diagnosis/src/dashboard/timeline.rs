@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::questions::describe_milliseconds;
+use gateway_findings::link::StatedCause;
 use gateway_findings::report::{Finding, ReportedObject};
-use gateway_findings::words::age;
-use gateway_inspect::timeline::{IncidentKind, RowKind, Timeline, TimelineRow, TrafficSeries, TrafficTotals};
+use gateway_findings::words::{age, quotes};
+use gateway_inspect::timeline::{Incident, IncidentKind, RowKind, Timeline, TimelineRow, TrafficSeries, TrafficTotals};
 use gateway_inspect::traffic::share;
 use gateway_proto::v1::{Target, TimelineRequest};
 use maud::{Markup, html};
@@ -247,6 +248,16 @@ pub(super) fn describe(totals: &TrafficTotals) -> String {
     text
 }
 
+/// Whether `finding` says what follows the first line of `incident`. Without a symptom, the cause is that first line.
+fn is_explained_by(incident: &Incident, finding: &Finding) -> bool {
+    let Some(StatedCause { finding: id, text }) = &incident.cause else {
+        return false;
+    };
+    // The counts in a cause change while the incident continues.
+    let has_code = id.as_ref().is_some_and(|id| id.code == finding.code);
+    incident.kind != IncidentKind::Other && (quotes(text, &finding.cause) || (incident.ongoing && has_code))
+}
+
 /// The changes and incidents, the oldest first.
 fn entries(timeline: &Timeline, leading: Option<&Finding>) -> Vec<(Timestamp, Markup)> {
     let mut entries = Vec::new();
@@ -263,17 +274,15 @@ fn entries(timeline: &Timeline, leading: Option<&Finding>) -> Vec<(Timestamp, Ma
             .object
             .as_ref()
             .is_some_and(|object| object.kind == incident.object.kind && object.key() == incident.object.key());
-        let (headline, details) = incident.text.split_once('\n').unwrap_or((&incident.text, ""));
-        // An incident has its finding only as text. The counts in a cause change while the incident continues.
-        let is_explained = leading.is_some_and(|finding| {
-            details.contains(&finding.cause) || (incident.ongoing && details.contains(&finding.code))
-        });
+        let mut lines = incident.text.lines();
+        let headline = lines.next().unwrap_or_default();
+        let is_explained = leading.is_some_and(|finding| is_explained_by(incident, finding));
         let entry = html! {
             (mark) " "
             @if !is_own { (object_link(&incident.object)) ": " }
             (headline)
             @if incident.ongoing { ", and it continues" } @else { ", until " (time(incident.to)) }
-            @if !is_explained { @for detail in details.lines() { br; span.faint { (detail) } } }
+            @if !is_explained { @for detail in lines { br; span.faint { (detail) } } }
         };
         entries.push((incident.from, entry));
     }

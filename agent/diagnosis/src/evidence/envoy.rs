@@ -21,7 +21,7 @@ use gateway_evidence::requests::RuleId;
 use gateway_ir::destination::BackendCluster;
 use gateway_reports::facts::evidence_scope::ClusterSelection;
 use gateway_xds::table::{ResourceType, XdsResources};
-use gateway_xds::{rate_limit_service, without_content_hash, without_hashes};
+use gateway_xds::{PlainName, UsualName, rate_limit_service};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::clusters::{self, StatsReading};
@@ -108,7 +108,7 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
     let served_names: BTreeSet<&str> = served.iter().map(AsRef::as_ref).collect();
     for name in &mut facts.routes {
         if served_names.contains(name.as_str()) {
-            name.truncate(without_content_hash(name).len());
+            name.truncate(UsualName::of(name).as_str().len());
         }
         kept.restore(ResourceType::Route, name);
     }
@@ -278,14 +278,14 @@ async fn loaded_route_configurations(admin: &mut AdminConnection, served: &[Arc<
 /// The `loaded` route configurations that are earlier versions of `served` ones that Envoy doesn't have yet.
 fn outdated_route_configurations<'l>(loaded: &'l [String], served: &[Arc<str>]) -> Vec<&'l str> {
     let loaded_names: BTreeSet<&str> = loaded.iter().map(String::as_str).collect();
-    let mut missing: BTreeSet<&str> = BTreeSet::new();
+    let mut missing: BTreeSet<PlainName<'_>> = BTreeSet::new();
     for name in served {
         if !loaded_names.contains(&**name) {
-            missing.insert(without_hashes(name));
+            missing.insert(PlainName::of(name));
         }
     }
     let loaded = loaded.iter().map(String::as_str);
-    loaded.filter(|name| missing.contains(without_hashes(name))).collect()
+    loaded.filter(|name| missing.contains(&PlainName::of(name))).collect()
 }
 
 /// When the selected clusters were last updated. The dump is empty unless a few clusters are selected by name.

@@ -32,7 +32,7 @@ use gateway_agent_infra::host::{FleetStatus, HostStatus};
 use gateway_agent_infra::remote::status::{RemoteResults, RemoteStatus, UNCONFIRMED};
 use gateway_agent_provider::kube::StatusCache;
 use gateway_agent_support::program::clock::Clock;
-use gateway_agent_xds::cache::{Snapshot, SnapshotCache};
+use gateway_agent_xds::cache::{ServedSnapshot, SnapshotCache};
 use gateway_agent_xds::ledger::{Ledger, NodeDelivery, TypeDelivery};
 use gateway_evidence::live::{
     AdminFacts, Delivery, FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, PendingUpdate, ProxyFacts,
@@ -95,7 +95,7 @@ pub struct EvidenceSources {
 /// What fleets are served and what their proxies have, at one moment.
 struct DeliveryState {
     /// By IR key.
-    snapshots: BTreeMap<Arc<str>, Arc<Snapshot>>,
+    snapshots: BTreeMap<Arc<str>, Arc<ServedSnapshot>>,
     /// The proxies that are connected to any agent.
     proxies: Vec<FleetProxy>,
     /// A sentence for each agent whose proxies are missing.
@@ -477,7 +477,7 @@ fn snapshot_facts(delivery: &DeliveryState, key: &str, made: &pipeline::Snapshot
 
 /// Gives `proxy` the versions of `snapshot` where it has the same resources with metadata that nothing reads. An agent
 /// of an earlier release sends those.
-fn ignore_unread_metadata(proxy: &mut ProxyFacts, snapshot: &Snapshot) {
+fn ignore_unread_metadata(proxy: &mut ProxyFacts, snapshot: &ServedSnapshot) {
     for delivery in &mut proxy.deliveries {
         let with_metadata = snapshot.metadata.translated.of(delivery.kind).version_info();
         let reported = delivery.sent.iter_mut().chain(&mut delivery.acked);

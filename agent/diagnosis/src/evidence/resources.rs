@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use gateway_agent_infra::admin_client::AdminConnection;
-use gateway_agent_xds::cache::Snapshot;
+use gateway_agent_xds::cache::ServedSnapshot;
 use gateway_agent_xds::protocol::slots::version::published_version;
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::admin::clusters::ClusterStatuses;
@@ -17,11 +17,11 @@ use gateway_inspect::resources::ProxyResource;
 use gateway_inspect::stat_names::backends;
 use gateway_inspect::traffic::UnresponsiveProxy;
 use gateway_pipeline::PipelineOutput;
+use gateway_xds::UsualName;
 use gateway_xds::filter_slots::{Renewals, latest_renewals, with_renewals};
 use gateway_xds::kept_names::KeptNames;
 use gateway_xds::message::json::from_json;
 use gateway_xds::table::{ResourceType, ResourcesOfType};
-use gateway_xds::without_content_hash;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
@@ -77,7 +77,7 @@ impl EvidenceSources {
     pub async fn resources(
         &self,
         outcome: &PipelineOutput,
-        snapshot: &Snapshot,
+        snapshot: &ServedSnapshot,
         kind: ResourceType,
         proxy: Option<&str>,
     ) -> ResourceResponses {
@@ -182,7 +182,7 @@ impl EvidenceSources {
 /// The resources of `kind` that one Envoy has.
 async fn fetch_resources(
     admin: &mut AdminConnection,
-    snapshot: &Snapshot,
+    snapshot: &ServedSnapshot,
     kind: ResourceType,
 ) -> Result<Vec<ProxyResource>, String> {
     let mut resources = Vec::new();
@@ -197,7 +197,7 @@ async fn fetch_resources(
         resources.extend(from_bootstrap);
     }
     for resource in &mut resources {
-        resource.name.truncate(without_content_hash(&resource.name).len());
+        resource.name.truncate(UsualName::of(&resource.name).as_str().len());
     }
     Ok(resources)
 }
@@ -213,7 +213,7 @@ async fn fetch_bootstrap_clusters(
     let present: BTreeSet<&str> = loaded.iter().map(|resource| resource.name.as_str()).collect();
     let mut absent: Vec<&str> = sent.iter().map(|cluster| &*cluster.name).collect();
     // A name with a hash can't be in a bootstrap.
-    absent.retain(|name| !present.contains(name) && without_content_hash(name) == *name);
+    absent.retain(|name| !present.contains(name) && UsualName::of(name).as_str() == *name);
     absent.truncate(MAX_NAMES_PER_QUERY);
     if absent.is_empty() {
         return Ok(Vec::new());
@@ -232,7 +232,7 @@ async fn fetch_bootstrap_clusters(
 }
 
 /// The endpoints that one Envoy has, by cluster.
-async fn fetch_endpoints(admin: &mut AdminConnection, snapshot: &Snapshot) -> Result<Vec<ProxyResource>, String> {
+async fn fetch_endpoints(admin: &mut AdminConnection, snapshot: &ServedSnapshot) -> Result<Vec<ProxyResource>, String> {
     let statuses = clusters::fetch_all(admin, &snapshot.table).await?;
     let statuses = statuses.with_bootstrap_clusters(snapshot.table.of(ResourceType::Endpoints));
     let table = &snapshot.metadata.translated;
@@ -246,7 +246,7 @@ async fn fetch_section(
     admin: &mut AdminConnection,
     kind: ResourceType,
     section: &DumpSection,
-    snapshot: &Snapshot,
+    snapshot: &ServedSnapshot,
 ) -> Result<Vec<ProxyResource>, String> {
     let DumpSection {
         list,
@@ -303,7 +303,7 @@ fn drop_replaced(loaded: &mut Vec<ProxyResource>, sent: &ResourcesOfType) {
     loaded.retain(|resource| !sent.has_no_successor(&resource.name));
     loaded.sort_by_cached_key(|resource| (sent.get(&resource.name).is_none(), std::cmp::Reverse(resource.updated)));
     let mut seen = BTreeSet::new();
-    loaded.retain(|resource| seen.insert((without_content_hash(&resource.name).to_owned(), resource.warming)));
+    loaded.retain(|resource| seen.insert((UsualName::of(&resource.name).as_str().to_owned(), resource.warming)));
 }
 
 /// The field mask for the name, the version and the update time of resources that the dump has under `field`.

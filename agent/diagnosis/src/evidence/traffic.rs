@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime};
 use futures::future::join_all;
 use gateway_agent_history::journal::milliseconds;
 use gateway_agent_infra::admin_client::AdminConnection;
-use gateway_agent_xds::cache::Snapshot;
+use gateway_agent_xds::cache::ServedSnapshot;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_envoy_process::stats::{self, StatType};
 use gateway_evidence::requests::{RecentRequests, RequestScope, RuleId};
@@ -55,7 +55,7 @@ pub struct TrafficSampler {
 /// The stats to fetch from each proxy of one fleet.
 struct StatsQuery<'q> {
     clusters: &'q ClusterSelection,
-    snapshot: &'q Snapshot,
+    snapshot: &'q ServedSnapshot,
     names: &'q ClusterStatNames,
 }
 
@@ -265,7 +265,7 @@ fn counts_missing_from_stats(requests: &RecentRequests) -> BTreeMap<RouteId, Cou
 
 impl TrafficSampler {
     /// The stat names of the clusters in `snapshot`. They are computed once for each version.
-    fn names_of(&mut self, snapshot: &Snapshot) -> Arc<ClusterStatNames> {
+    fn names_of(&mut self, snapshot: &ServedSnapshot) -> Arc<ClusterStatNames> {
         let translated = &snapshot.metadata.translated;
         if let Some((version, names)) = self.names.get(&snapshot.ir_key)
             && *version == translated.version()

@@ -30,7 +30,7 @@ use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::evidence_scope::{self as concern, ClusterSelection, EvidenceScope};
 use gateway_reports::facts::sources::Sources;
 use gateway_reports::facts::visibility::VisibleObjects;
-use gateway_reports::filter::{Filter, LabelTerm};
+use gateway_reports::filter::{Filter, parse_selector};
 use gateway_reports::grouped_status::GroupedStatus;
 use gateway_reports::{explain, proxies, resolve};
 use gateway_trace::live::{LiveProbe, ProbeResult};
@@ -703,7 +703,7 @@ fn list_filter(
     selector: &str,
     extensions: &[GroupVersionKind],
 ) -> Result<Filter, Status> {
-    let labels = LabelTerm::parse_all(selector).map_err(Status::invalid_argument)?;
+    let labels = parse_selector(selector).map_err(Status::invalid_argument)?;
     let objects = targets
         .iter()
         .map(|target| parse_type_and_name(&target.kind, target.name.as_deref()))

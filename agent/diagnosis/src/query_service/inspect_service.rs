@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 use gateway_agent_controller::translation::PublishedTranslation;
-use gateway_agent_xds::cache::Snapshot;
+use gateway_agent_xds::cache::ServedSnapshot;
 use gateway_api::kinds::ObjectKind;
 use gateway_findings::query::{ExplainKind, ExplainQuery};
 use gateway_findings::report::ReportedObject;
@@ -118,7 +118,7 @@ impl InspectService {
     async fn held_resources(
         &self,
         translated: &PublishedTranslation,
-        snapshot: Arc<Snapshot>,
+        snapshot: Arc<ServedSnapshot>,
         kind: ResourceType,
         proxy: Option<&str>,
     ) -> (Vec<ResourceItem>, Vec<UnresponsiveProxy>) {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use gateway_agent_controller::translation::PublishedTranslation;
 use gateway_agent_provider::LoadedObjects;
-use gateway_agent_support::telemetry::trace::Trace;
+use gateway_agent_support::telemetry::trace::SpanScope;
 use gateway_agent_xds::node::NodeIdentity;
 use gateway_api::config::Config;
 use gateway_evidence::history::TrafficHistory;
@@ -99,7 +99,7 @@ impl TestRun {
             outcome,
             loaded,
             at,
-            trace: Trace::default(),
+            trace: SpanScope::default(),
         };
         self.translations.send_replace(Some(Arc::new(published)));
     }

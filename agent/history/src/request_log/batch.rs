@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use gateway_evidence::cause::Cause;
-use gateway_evidence::requests::{ListenerId, RuleId};
+use gateway_evidence::requests::{ListenerId, ListenerScope, RuleId};
 use gateway_xds::request_log::{ConnectionLine, RequestLogLine};
 
 use super::moment::Moment;
@@ -38,7 +38,7 @@ impl<'l> Batch<'l> {
         let listener = ListenerId {
             counts_connections: false,
             port: line.port,
-            chain: line.chain,
+            scope: ListenerScope::named(line.chain),
         };
 
         // The Envoy route for the Host of another listener has a name, but belongs to no Route.
@@ -86,7 +86,7 @@ impl<'l> Batch<'l> {
         let listener = ListenerId {
             counts_connections: true,
             port: connection.port,
-            chain: connection.chain,
+            scope: ListenerScope::named(connection.chain),
         };
         let at_listener = FinishedRequest {
             line: RequestLogLine {

@@ -215,7 +215,7 @@ impl FleetTraffic {
 
         if let Some(known) = self.listeners.get_mut(name.as_str()) {
             known.sync(&self.ir_key, current);
-            if listener.scope() == ListenerScope::Routed {
+            if listener.scope == ListenerScope::Routed {
                 known.traffic.add_failures_without_5xx(events);
             } else {
                 known.traffic.add_recent(events);

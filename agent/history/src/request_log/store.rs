@@ -299,7 +299,7 @@ impl RequestLog {
 #[cfg(test)]
 mod tests {
     use gateway_agent_provider::LoadedObjects;
-    use gateway_agent_support::telemetry::trace::Trace;
+    use gateway_agent_support::telemetry::trace::SpanScope;
     use gateway_api::config::Config;
     use gateway_evidence::history::{REMOVED_RULES, TrafficHistory};
     use gateway_evidence::requests::{RuleRequests, TrafficHealth};
@@ -398,7 +398,7 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
                 outcome,
                 loaded,
                 at: self.at(second),
-                trace: Trace::default(),
+                trace: SpanScope::default(),
             };
             self.translations.send_replace(Some(Arc::new(published)));
         }

@@ -32,7 +32,7 @@ use gateway_agent_support::metrics::Metrics;
 use gateway_agent_support::program::clock::Clock;
 use gateway_agent_support::program::tasks::Tasks;
 use gateway_agent_support::program::waiting::{changed, sleep_until};
-use gateway_agent_support::telemetry::trace::Trace;
+use gateway_agent_support::telemetry::trace::SpanScope;
 use gateway_api::status::live::LiveFleets;
 use gateway_infra::settings::InfraSettings;
 use kube::Client;
@@ -145,7 +145,7 @@ struct EventLoop {
     /// The value of `leadership` in this round of the loop.
     is_leader: bool,
     /// The trace of a new translation, for the actions that start because of it.
-    trace: Trace,
+    trace: SpanScope,
     /// The tasks that execute actions, and the fleet of each.
     actions: JoinSet<ReconcileResult>,
     fleet_by_task: HashMap<task::Id, Arc<str>>,
@@ -192,7 +192,7 @@ impl EventLoop {
             latest,
             leadership: is_leader,
             is_leader: false,
-            trace: Trace::default(),
+            trace: SpanScope::default(),
             actions: JoinSet::new(),
             fleet_by_task: HashMap::new(),
             rollouts: Rollouts::default(),

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use gateway_agent_support::program::waiting::Backoff;
-use gateway_agent_support::telemetry::trace::Trace;
+use gateway_agent_support::telemetry::trace::SpanScope;
 use gateway_ir::infra::Infra;
 use gateway_translate::translate::Translation;
 use tracing::{info, warn};
@@ -53,7 +53,7 @@ pub(super) struct Call {
     pub(super) method: Method,
     pub(super) request: Bytes,
     /// The trace of the change that caused it.
-    pub(super) trace: Trace,
+    pub(super) trace: SpanScope,
 }
 
 /// The state of one target.
@@ -64,7 +64,7 @@ struct TargetState {
     request: Bytes,
     /// The IR that `request` was made from.
     source: Option<Arc<Infra>>,
-    trace: Trace,
+    trace: SpanScope,
     /// When the call became necessary.
     since: Instant,
     /// When to call; `None` once the provider has confirmed.
@@ -79,7 +79,7 @@ impl TargetState {
             method: None,
             request,
             source: None,
-            trace: Trace::default(),
+            trace: SpanScope::default(),
             since: now,
             due: None,
             backoff: Backoff::new(RETRY.0, RETRY.1),
@@ -88,7 +88,7 @@ impl TargetState {
     }
 
     /// Makes a call due at once, also during a backoff: the change may be the fix.
-    fn schedule(&mut self, method: Method, trace: &Trace, now: Instant) {
+    fn schedule(&mut self, method: Method, trace: &SpanScope, now: Instant) {
         if self.method != Some(method) {
             self.result = None;
         }
@@ -132,14 +132,20 @@ impl ProviderState {
         } else {
             Method::DeleteRateLimit
         };
-        entry.schedule(method, &Trace::default(), now);
+        entry.schedule(method, &SpanScope::default(), now);
         Self {
             entries: [(None, entry)].into(),
         }
     }
 
     /// Applies a translation. `complete` is whether it was made from all input: otherwise nothing is deleted.
-    pub(super) fn on_translation(&mut self, translation: &Translation, complete: bool, trace: &Trace, now: Instant) {
+    pub(super) fn on_translation(
+        &mut self,
+        translation: &Translation,
+        complete: bool,
+        trace: &SpanScope,
+        now: Instant,
+    ) {
         self.schedule_updates(translation, trace, now);
         if complete {
             self.schedule_deletions(translation, trace, now);
@@ -147,7 +153,7 @@ impl ProviderState {
     }
 
     /// Schedules an update for each fleet whose request has changed.
-    fn schedule_updates(&mut self, translation: &Translation, trace: &Trace, now: Instant) {
+    fn schedule_updates(&mut self, translation: &Translation, trace: &SpanScope, now: Instant) {
         for (key, infra) in translation.infra() {
             let Some(fleet) = &infra.proxy else { continue };
             let entry = self.entries.entry(Some(Arc::clone(key)));
@@ -170,7 +176,7 @@ impl ProviderState {
     }
 
     /// Schedules a deletion for each fleet that the translation neither has nor keeps.
-    fn schedule_deletions(&mut self, translation: &Translation, trace: &Trace, now: Instant) {
+    fn schedule_deletions(&mut self, translation: &Translation, trace: &SpanScope, now: Instant) {
         for (target, entry) in &mut self.entries {
             let Some(key) = target.as_deref() else { continue };
             let is_gone = !translation.fleets.contains_key(key) && !translation.keeps_current_config(key);
@@ -192,7 +198,7 @@ impl ProviderState {
         for entry in self.entries.values_mut() {
             entry.result = None;
             if let Some(method) = entry.method {
-                entry.schedule(method, &Trace::default(), now);
+                entry.schedule(method, &SpanScope::default(), now);
             }
         }
     }
@@ -251,7 +257,7 @@ impl ProviderState {
             .all(|entry| entry.result.is_some() || entry.grace_until(now).is_none())
     }
 
-    /// The results for the fleets that have one.
+    /// The provider's last result for each fleet that it has answered for.
     pub(super) fn results(&self, now: Instant) -> RemoteResults {
         let mut results = RemoteResults::new();
         for (target, entry) in &self.entries {
@@ -300,7 +306,7 @@ mod tests {
         }
         let resources = objects.into_iter().collect();
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
-        state.on_translation(&outcome.translation, complete, &Trace::default(), now);
+        state.on_translation(&outcome.translation, complete, &SpanScope::default(), now);
     }
 
     /// Confirms every call that is due, and returns their methods.

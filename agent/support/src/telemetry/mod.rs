@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::collector::{Collector, Signal};
 use self::settings::TelemetrySettings;
-use self::trace::Trace;
+use self::trace::SpanScope;
 use crate::metrics::Metrics;
 use crate::program::tasks::Tasks;
 
@@ -34,7 +34,7 @@ pub fn start(
     metrics: &Metrics,
     tasks: &Tasks,
     stop: &CancellationToken,
-) -> anyhow::Result<Trace> {
+) -> anyhow::Result<SpanScope> {
     let TelemetrySettings {
         metric_sinks,
         traces,
@@ -48,7 +48,7 @@ pub fn start(
     }
 
     let Some(traces) = traces else {
-        return Ok(Trace::default());
+        return Ok(SpanScope::default());
     };
     let (trace, ended) = traces::tracer(traces.sampling_rate);
     let collector = Collector::new(&traces.sink, Signal::Traces)?;

@@ -10,13 +10,13 @@ use opentelemetry_sdk::trace::{self as sdk, SdkTracer};
 
 /// The parent of new spans. The default records nothing.
 #[derive(Clone, Debug, Default)]
-pub struct Trace(Option<Arc<(SdkTracer, Context)>>);
+pub struct SpanScope(Option<Arc<(SdkTracer, Context)>>);
 
 /// One operation. It ends when it is dropped.
 #[derive(Debug)]
 pub struct Span(Option<Box<(SdkTracer, sdk::Span)>>);
 
-impl Trace {
+impl SpanScope {
     /// A handle whose spans each start a new trace.
     pub(super) fn root(tracer: SdkTracer) -> Self {
         Self(Some(Arc::new((tracer, Context::new()))))
@@ -45,12 +45,12 @@ impl Trace {
 
 impl Span {
     /// The handle for its child spans, which may outlive it.
-    pub fn children(&self) -> Trace {
+    pub fn children(&self) -> SpanScope {
         let Some((tracer, span)) = self.0.as_deref() else {
-            return Trace(None);
+            return SpanScope(None);
         };
         let parent = Context::new().with_remote_span_context(span.span_context().clone());
-        Trace(Some(Arc::new((tracer.clone(), parent))))
+        SpanScope(Some(Arc::new((tracer.clone(), parent))))
     }
 
     /// Sets a string attribute.

@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use super::collector::Collector;
-use super::trace::Trace;
+use super::trace::SpanScope;
 
 /// How many spans can wait for an export. Further spans are dropped.
 const QUEUE: usize = 2048;
@@ -44,14 +44,14 @@ impl SpanProcessor for Queue {
 }
 
 /// The handle that starts traces and records the fraction `sampling_rate` of them, and the queue of their ended spans.
-pub(super) fn tracer(sampling_rate: f64) -> (Trace, mpsc::Receiver<SpanData>) {
+pub(super) fn tracer(sampling_rate: f64) -> (SpanScope, mpsc::Receiver<SpanData>) {
     let (queue, ended) = mpsc::channel(QUEUE);
     let sampler = Sampler::ParentBased(Box::new(Sampler::TraceIdRatioBased(sampling_rate)));
     let provider = SdkTracerProvider::builder()
         .with_sampler(sampler)
         .with_span_processor(Queue(queue))
         .build();
-    (Trace::root(provider.tracer("gateway-agent")), ended)
+    (SpanScope::root(provider.tracer("gateway-agent")), ended)
 }
 
 /// Exports at every interval. After `stop`, exports the spans that remain.

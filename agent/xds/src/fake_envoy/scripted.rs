@@ -8,7 +8,7 @@ use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, Disc
 use envoy_types::pb::google::rpc::Status;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
 
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::pace::Pacer;
 use crate::protocol::hold::Hold;
 use crate::protocol::metadata::DRAIN_MARGIN;
@@ -99,10 +99,14 @@ impl FakeEnvoy {
     }
 
     pub(crate) fn publish_table(&mut self, table: XdsResources) -> Vec<String> {
-        self.publish_snapshot(Snapshot::new(Arc::from("key"), Arc::new(table), SystemTime::UNIX_EPOCH))
+        self.publish_snapshot(ServedSnapshot::new(
+            Arc::from("key"),
+            Arc::new(table),
+            SystemTime::UNIX_EPOCH,
+        ))
     }
 
-    pub(crate) fn publish_snapshot(&mut self, snapshot: Snapshot) -> Vec<String> {
+    pub(crate) fn publish_snapshot(&mut self, snapshot: ServedSnapshot) -> Vec<String> {
         match &mut self.pacer {
             Some(pacer) => pacer.on_snapshot(&mut self.stream, Arc::new(snapshot), self.now),
             None => self.stream.on_snapshot(Arc::new(snapshot)),
@@ -184,7 +188,7 @@ impl FakeEnvoy {
 
     /// Reconnects after the snapshot has changed to `lines`.
     pub(crate) fn reconnect_to(&mut self, lines: &[&str]) -> Vec<String> {
-        let snapshot = Snapshot::new(Arc::from("key"), Arc::new(table(lines)), SystemTime::UNIX_EPOCH);
+        let snapshot = ServedSnapshot::new(Arc::from("key"), Arc::new(table(lines)), SystemTime::UNIX_EPOCH);
         self.stream.published = Some(Arc::new(snapshot));
         self.reconnect()
     }

@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use gateway_xds::message::decode::{contents, may_mention};
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResourceChange};
-use gateway_xds::{HASH_MARK, without_content_hash};
+use gateway_xds::{HASH_MARK, UsualName};
 
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::protocol::filter_chain::{requested_routes, without_shared_chains};
 use crate::protocol::hold::{Hold, HoldReason};
 use crate::protocol::proxy::known::KnownResource;
@@ -49,7 +49,7 @@ pub(crate) struct PushGate {
 
 impl ProxyState {
     /// The waits for `kind` that follow from what the proxy has. The stream adds those of its parts.
-    pub(super) fn gate(&self, kind: ResourceType, snapshot: &Snapshot, now: Instant) -> PushGate {
+    pub(super) fn gate(&self, kind: ResourceType, snapshot: &ServedSnapshot, now: Instant) -> PushGate {
         let mut gate = PushGate {
             retains: self.retains(kind),
             ..PushGate::default()
@@ -107,7 +107,7 @@ impl ProxyState {
 
     /// The route configurations that a listener must not begin to use yet. The preload listener or a draining one has
     /// requested them, and a new listener that names them serves them at once, however old or incomplete they are.
-    fn outdated_routes(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, Hold> {
+    fn outdated_routes(&self, snapshot: &ServedSnapshot, now: Instant) -> BTreeMap<Arc<str>, Hold> {
         let table = snapshot.table.of(ResourceType::Route);
         let in_flight = self.sent_times(ResourceType::Route);
         let mut unsettled: Vec<_> = in_flight.keys().filter_map(|name| table.get(name)).collect();
@@ -152,7 +152,7 @@ impl ProxyState {
     }
 
     /// The clusters that traffic must not be routed to yet.
-    fn unready_clusters(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, Hold> {
+    fn unready_clusters(&self, snapshot: &ServedSnapshot, now: Instant) -> BTreeMap<Arc<str>, Hold> {
         let mut unready = BTreeMap::new();
         let Some(clusters) = self.types.get(&ResourceType::Cluster) else {
             return unready;
@@ -227,12 +227,9 @@ impl ProxyState {
     }
 
     /// Whether the proxy acknowledged the endpoints of the cluster `name`, or it has none to wait for.
-    fn has_endpoints(&self, snapshot: &Snapshot, name: &str, in_flight: &SentTimes<'_>) -> bool {
+    fn has_endpoints(&self, snapshot: &ServedSnapshot, name: &str, in_flight: &SentTimes<'_>) -> bool {
         let assignments = snapshot.table.of(ResourceType::Endpoints);
-        let Some(Resource { name, .. }) = assignments
-            .by_usual_name(without_content_hash(name))
-            .next()
-            .map(Arc::as_ref)
+        let Some(Resource { name, .. }) = assignments.with_usual_name(UsualName::of(name)).next().map(Arc::as_ref)
         else {
             return true;
         };
@@ -247,7 +244,7 @@ impl PushGate {
     /// The hold on an update, if any. `older` is the version that the proxy has, which serves until this one can.
     pub(super) fn holds_update(
         &self,
-        snapshot: &Snapshot,
+        snapshot: &ServedSnapshot,
         kind: ResourceType,
         resource: &Resource,
         older: Option<&KnownResource>,
@@ -285,7 +282,7 @@ impl PushGate {
     }
 
     /// The route configurations of `snapshot` that aren't `known` and mention an unready cluster, with their holds.
-    fn new_routes_that_wait(&self, snapshot: &Snapshot, known: &ResourcesOfType) -> BTreeMap<Arc<str>, Hold> {
+    fn new_routes_that_wait(&self, snapshot: &ServedSnapshot, known: &ResourcesOfType) -> BTreeMap<Arc<str>, Hold> {
         let mut holds = BTreeMap::new();
         if self.unready.is_empty() {
             return holds;
@@ -324,7 +321,7 @@ impl PushGate {
     }
 
     /// The same for a `resource` of `snapshot`, whose references all streams share.
-    fn wait_for_clusters(&self, snapshot: &Snapshot, kind: ResourceType, resource: &Resource) -> Option<&Hold> {
+    fn wait_for_clusters(&self, snapshot: &ServedSnapshot, kind: ResourceType, resource: &Resource) -> Option<&Hold> {
         let found = self.search(&resource.body);
         if found.is_some() || self.unready.len() <= SEARCHES {
             return found;

@@ -4,8 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Instant;
 
+use gateway_xds::PlainName;
 use gateway_xds::table::ResourceType;
-use gateway_xds::without_hashes;
 
 /// Why a change is not sent yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,7 +80,7 @@ impl fmt::Display for HoldReason {
                 write!(
                     f,
                     "route configuration {} is not acknowledged yet",
-                    without_hashes(name)
+                    PlainName::of(name).as_str()
                 )
             }
             Self::FilterNotAcknowledged(name) => write!(f, "filter {name} is not acknowledged yet"),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use gateway_xds::kept_names::{KeptNames, ProxyListeners, version_suffix};
 use gateway_xds::table::{Resource, ResourceType};
 
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::protocol::proxy::ProxyState;
 
 #[derive(Debug, Default)]
@@ -15,7 +15,7 @@ pub(super) struct ListenerNames {
     reported: HashMap<String, String>,
     kept: KeptNames,
     /// What the proxy would get without its names.
-    source: Option<Arc<Snapshot>>,
+    source: Option<Arc<ServedSnapshot>>,
 }
 
 impl ListenerNames {
@@ -28,7 +28,7 @@ impl ListenerNames {
     }
 
     /// `snapshot` with the names that the proxy has.
-    pub(super) fn with_kept_names(&mut self, proxy: &ProxyState, snapshot: Arc<Snapshot>) -> Arc<Snapshot> {
+    pub(super) fn with_kept_names(&mut self, proxy: &ProxyState, snapshot: Arc<ServedSnapshot>) -> Arc<ServedSnapshot> {
         self.kept = self.names_for(proxy, &snapshot);
         self.source = Some(Arc::clone(&snapshot));
         if self.kept.is_empty() {
@@ -44,7 +44,7 @@ impl ListenerNames {
         source.is_some_and(|snapshot| self.names_for(proxy, snapshot) != self.kept)
     }
 
-    fn names_for(&self, proxy: &ProxyState, snapshot: &Snapshot) -> KeptNames {
+    fn names_for(&self, proxy: &ProxyState, snapshot: &ServedSnapshot) -> KeptNames {
         let mut listeners = ProxyListeners::default();
         if let Some(state) = proxy.types.get(&ResourceType::Listener) {
             for listener in state.known.all().iter() {

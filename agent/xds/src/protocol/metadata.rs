@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use gateway_xds::MetadataScope;
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
 
-use crate::cache::{MetadataWire, Snapshot};
+use crate::cache::{MetadataWire, ServedSnapshot};
 use crate::protocol::hold::{Hold, HoldReason};
 use crate::protocol::proxy::known::KnownResource;
 use crate::protocol::proxy::{ProxyState, RESUME_PAUSE};
@@ -58,7 +58,7 @@ struct ReaderDeparture {
 
 impl MetadataOrder {
     /// Begins a switch if the new `snapshot` has the fleet's first reader, or lacks its last.
-    pub(super) fn note_readers(&mut self, proxy: &ProxyState, snapshot: &Snapshot, drain_time: Duration) {
+    pub(super) fn note_readers(&mut self, proxy: &ProxyState, snapshot: &ServedSnapshot, drain_time: Duration) {
         let scope = snapshot.metadata.scope;
         if scope > self.scope {
             self.departure.take_if(|departure| departure.scope <= scope);
@@ -86,7 +86,7 @@ impl MetadataOrder {
 
     /// Begins a departure if the proxy has reconnected with metadata that nothing in the `published` snapshot reads: it may
     /// still have a listener that does. Returns whether the proxy needs more metadata now.
-    pub(super) fn examine_reported(&mut self, proxy: &ProxyState, published: &Snapshot) -> bool {
+    pub(super) fn examine_reported(&mut self, proxy: &ProxyState, published: &ServedSnapshot) -> bool {
         let mut scope = MetadataScope::None;
         for kind in std::mem::take(&mut self.unexamined) {
             let Some(state) = proxy.types.get(&kind) else { continue };
@@ -114,7 +114,7 @@ impl MetadataOrder {
     }
 
     /// The `published` snapshot, with the metadata that a departing reader needs.
-    pub(super) fn with_needed_metadata(&self, published: &Arc<Snapshot>) -> Arc<Snapshot> {
+    pub(super) fn with_needed_metadata(&self, published: &Arc<ServedSnapshot>) -> Arc<ServedSnapshot> {
         match &self.departure {
             Some(departure) => published.with_metadata(departure.scope),
             None => Arc::clone(published),
@@ -217,7 +217,7 @@ fn is_replacing(proxy: &ProxyState, kind: ResourceType, before: &EarlierVersions
 }
 
 /// Whether `known` is a resource of `snapshot` with metadata that the snapshot leaves out.
-fn has_unread_metadata(snapshot: &Snapshot, kind: ResourceType, known: &Resource) -> bool {
+fn has_unread_metadata(snapshot: &ServedSnapshot, kind: ResourceType, known: &Resource) -> bool {
     let is_known = |resources: &ResourcesOfType| {
         let resource = resources.get(&known.name);
         resource.is_some_and(|resource| resource.version == known.version)

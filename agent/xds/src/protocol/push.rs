@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
 
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::protocol::gate::PushGate;
 use crate::protocol::listener_names::add_sockets;
 use crate::protocol::preload::delivery::PreloadChange;
@@ -146,7 +146,7 @@ impl XdsStream {
     }
 
     /// The waits that apply to `kind`, with those of all parts.
-    fn gate(&mut self, kind: ResourceType, snapshot: &Snapshot, now: Instant) -> PushGate {
+    fn gate(&mut self, kind: ResourceType, snapshot: &ServedSnapshot, now: Instant) -> PushGate {
         if !self.options.ordered {
             return PushGate::default();
         }

@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DeltaDiscoveryResponse};
 use gateway_envoy_process::nack::taken_address;
 use gateway_xds::table::{Resource, ResourceType};
-use gateway_xds::{with_usual_names, without_content_hash, without_hashes};
+use gateway_xds::{PlainName, UsualName, with_usual_names};
 
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::protocol::hold::{Hold, HoldReason};
 use crate::protocol::listener_names::ListenerNames;
 use crate::protocol::metadata::MetadataOrder;
@@ -74,7 +74,7 @@ pub enum ProxyReply {
 pub struct XdsStream {
     pub(crate) options: StreamOptions,
     /// The snapshot that the stream was given. The versions of types that it reports are those of this one.
-    pub(crate) published: Option<Arc<Snapshot>>,
+    pub(crate) published: Option<Arc<ServedSnapshot>>,
     /// The proxy's drain time, unless a snapshot has one.
     pub(crate) default_drain_time: Duration,
     /// Whether the proxy gets listeners with filter slots, if its fleet has them.
@@ -127,7 +127,7 @@ impl XdsStream {
     }
 
     /// Applies the fleet's new snapshot. The cost is proportional to the changes in subscribed types.
-    pub fn on_snapshot(&mut self, snapshot: Arc<Snapshot>) {
+    pub fn on_snapshot(&mut self, snapshot: Arc<ServedSnapshot>) {
         let drain_time = snapshot.metadata.drain_time.unwrap_or(self.default_drain_time);
         self.proxy.drain_time = self.proxy.drain_time.max(drain_time);
         self.metadata.note_readers(&self.proxy, &snapshot, drain_time);
@@ -182,7 +182,7 @@ impl XdsStream {
     /// The usual name in the published snapshot of the resource that the proxy has as `name`.
     pub(crate) fn usual_name(&self, kind: ResourceType, name: &str) -> Arc<str> {
         let in_table = self.listener_names.kept().name_in_table(kind, name);
-        without_content_hash(in_table.as_deref().unwrap_or(name)).into()
+        UsualName::of(in_table.as_deref().unwrap_or(name)).as_str().into()
     }
 
     /// `message`, which is about the proxy's resources, with their usual names in the published snapshot.
@@ -269,7 +269,7 @@ impl XdsStream {
     }
 
     /// The published snapshot, if the proxy has accepted all of it. A port that is in use is no mistake in a snapshot.
-    pub(crate) fn accepted_snapshot(&self) -> Option<&Snapshot> {
+    pub(crate) fn accepted_snapshot(&self) -> Option<&ServedSnapshot> {
         let published = self.published.as_deref()?;
         for kind in ResourceType::ALL {
             let is_needed =
@@ -305,7 +305,7 @@ impl XdsStream {
         let name = in_table.as_deref().unwrap_or(name);
         let published = self.published.as_ref()?.table.of(kind);
         // A listener may have several route configurations with one plain name. A renewed one keeps its version.
-        let namesakes = || published.by_usual_name(without_hashes(name));
+        let namesakes = || published.with_usual_name(UsualName::of(PlainName::of(name).as_str()));
         published
             .get(name)
             .or_else(|| namesakes().find(|namesake| namesake.version == version))

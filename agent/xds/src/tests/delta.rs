@@ -85,7 +85,11 @@ fn change_reverted_before_it_is_sent_causes_no_response() {
     let snapshot = |table| {
         let key = std::sync::Arc::from("k");
         let at = std::time::SystemTime::UNIX_EPOCH;
-        std::sync::Arc::new(super::super::cache::Snapshot::new(key, std::sync::Arc::new(table), at))
+        std::sync::Arc::new(super::super::cache::ServedSnapshot::new(
+            key,
+            std::sync::Arc::new(table),
+            at,
+        ))
     };
     client
         .stream

@@ -7,7 +7,7 @@ use gateway_xds::message::json::from_json;
 use gateway_xds::table::XdsResources;
 use serde_json::json;
 
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::fake_envoy::{FakeEnvoy, Listener};
 use crate::protocol::slots::version::content_version;
 use crate::protocol::stream::XdsVariant;
@@ -38,7 +38,7 @@ fn serving() -> FakeEnvoy {
 }
 
 fn reconnect_to(proxy: &mut FakeEnvoy, named: &[(&str, u16)]) -> Vec<String> {
-    let snapshot = Snapshot::new(Arc::from("key"), Arc::new(listeners(named)), SystemTime::UNIX_EPOCH);
+    let snapshot = ServedSnapshot::new(Arc::from("key"), Arc::new(listeners(named)), SystemTime::UNIX_EPOCH);
     proxy.stream.published = Some(Arc::new(snapshot));
     let sent = proxy.reconnect();
     proxy.ack_all();

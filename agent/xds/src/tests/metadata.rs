@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use gateway_xds::MetadataScope;
 
 use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, table};
-use crate::cache::{FleetMetadata, Snapshot};
+use crate::cache::{FleetMetadata, ServedSnapshot};
 use crate::protocol::metadata::DRAIN_MARGIN;
 use crate::protocol::stream::XdsVariant;
 
@@ -15,7 +15,7 @@ const DRAIN_TIME: Duration = Duration::from_secs(20);
 const MOMENT: Duration = Duration::from_millis(1);
 
 /// A fleet whose listener reads metadata or doesn't, with this version of its route.
-fn snapshot(has_readers: bool, route_version: u8) -> Snapshot {
+fn snapshot(has_readers: bool, route_version: u8) -> ServedSnapshot {
     let resources = |metadata: &str| {
         Arc::new(table(&[
             &format!("cluster c {metadata}"),
@@ -25,7 +25,7 @@ fn snapshot(has_readers: bool, route_version: u8) -> Snapshot {
         ]))
     };
     let wire = resources(if has_readers { "metadata" } else { "none" });
-    let mut snapshot = Snapshot::new(Arc::from("key"), wire, SystemTime::UNIX_EPOCH);
+    let mut snapshot = ServedSnapshot::new(Arc::from("key"), wire, SystemTime::UNIX_EPOCH);
     snapshot.metadata = FleetMetadata {
         translated: resources("metadata"),
         scope: if has_readers {

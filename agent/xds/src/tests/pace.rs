@@ -10,7 +10,7 @@ use gateway_xds::table::{Resource, XdsResources};
 use prost::Message as _;
 
 use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, Route, Secret, table};
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::pace::{MAX_DELAY, Pacer};
 use crate::protocol::stream::XdsVariant;
 
@@ -201,7 +201,7 @@ fn credential_waits_with_the_routes() {
     changed
         .of_mut(Secret)
         .insert(Arc::new(Resource::new("s", credential.encode_to_vec())));
-    let snapshot = Snapshot::new(Arc::from("key"), Arc::new(changed), SystemTime::UNIX_EPOCH);
+    let snapshot = ServedSnapshot::new(Arc::from("key"), Arc::new(changed), SystemTime::UNIX_EPOCH);
     assert_eq!(busy().publish_snapshot(snapshot), NOTHING);
 }
 
@@ -257,7 +257,7 @@ fn assert_backend_switch_waits(sent: &str) {
         let mut translated = wire.clone();
         let endpoints = Resource::new("c", assignment.encode_to_vec());
         translated.of_mut(Endpoints).insert(Arc::new(endpoints));
-        let mut snapshot = Snapshot::new(Arc::from("key"), Arc::new(wire), SystemTime::UNIX_EPOCH);
+        let mut snapshot = ServedSnapshot::new(Arc::from("key"), Arc::new(wire), SystemTime::UNIX_EPOCH);
         snapshot.metadata.translated = Arc::new(translated);
         proxy.publish_snapshot(snapshot)
     };

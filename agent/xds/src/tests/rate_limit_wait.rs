@@ -7,23 +7,23 @@ use futures::FutureExt as _;
 use tokio_util::sync::CancellationToken;
 
 use super::pace::real_table;
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::rate_limit_wait::RateLimitWait;
 
 /// A snapshot with these versions of its route and its endpoints.
-fn snapshot(route: u8, endpoints: u8, wait: Option<&CancellationToken>) -> Arc<Snapshot> {
+fn snapshot(route: u8, endpoints: u8, wait: Option<&CancellationToken>) -> Arc<ServedSnapshot> {
     let table = real_table(&[
         "cluster c 1",
         &format!("endpoints c {endpoints}"),
         &format!("route r {route} c"),
     ]);
-    let mut snapshot = Snapshot::new(Arc::from("edge"), Arc::new(table), SystemTime::UNIX_EPOCH);
+    let mut snapshot = ServedSnapshot::new(Arc::from("edge"), Arc::new(table), SystemTime::UNIX_EPOCH);
     snapshot.rate_limit_wait = wait.cloned();
     Arc::new(snapshot)
 }
 
 #[track_caller]
-fn assert_versions(passed: Option<Arc<Snapshot>>, route: u8, endpoints: u8) {
+fn assert_versions(passed: Option<Arc<ServedSnapshot>>, route: u8, endpoints: u8) {
     assert_eq!(passed.unwrap().table, snapshot(route, endpoints, None).table);
 }
 

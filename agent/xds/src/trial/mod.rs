@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use gateway_xds::message::encode::put_field;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
-use gateway_xds::{with_usual_names, without_hashes};
+use gateway_xds::{PlainName, with_usual_names};
 
 use self::request::{NAME, TrialConfig, TrialRequest};
 use crate::ledger::Ledger;
@@ -99,7 +99,7 @@ impl Trials {
         };
         for config in configs {
             if let TrialResult::Rejected(error) = self.result_of(config)? {
-                let error = error.replace(NAME, without_hashes(&resource.name));
+                let error = error.replace(NAME, PlainName::of(&resource.name).as_str());
                 return Ok(TrialResult::Rejected(error));
             }
         }

@@ -19,7 +19,7 @@ Examples:
 
 Use `config` to see what the proxies have loaded. Use `translate -f manifests/ --to xds` to print the full resources.
 ")]
-pub struct Snapshot {
+pub struct SnapshotArgs {
     /// Gateway whose snapshot to list [default: all Gateways you can read]
     #[arg(value_name = "GATEWAY")]
     pub gateway: Vec<String>,

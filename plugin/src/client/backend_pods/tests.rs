@@ -86,7 +86,7 @@ async fn diagnosed(scene: Scene, definition: FindingType, path: &str) -> Finding
         generation: None,
         origin: None,
     };
-    let mut finding = definition.found(route, "none is ready").at(path).fix("check");
+    let mut finding = definition.finding(route, "none is ready").at(path).fix("check");
     Diagnoses::read(&cluster, &[field(&finding).unwrap()])
         .await
         .add_to(&mut finding);

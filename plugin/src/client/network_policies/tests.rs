@@ -344,7 +344,7 @@ async fn number_of_requests_is_one_without_policies_and_does_not_grow_with_the_r
 async fn finding_on_failing_connections_names_the_policy_once() {
     let blocks = scene(1).with_policy("shop", "{}").check().await.blocks;
     let route = reported("HTTPRoute", &ObjectKey::new("shop", "route-0"));
-    let symptom = NO_CONNECTION.found(reported("Service", &ObjectKey::new("shop", "web")), "it is silent");
+    let symptom = NO_CONNECTION.finding(reported("Service", &ObjectKey::new("shop", "web")), "it is silent");
     let mut layer = Layer::no(LayerName::Warming, "it is silent", vec![symptom]);
     add_to_layer(&mut layer, &route, &blocks);
     add_to_layer(&mut layer, &route, &blocks);

@@ -160,14 +160,13 @@ impl<'a> UserEvidence<'a> {
         let of_layers = summaries.iter().flat_map(|summary| &summary.findings);
         let causes = self.causes(deciding.iter().flatten().chain(of_layers));
         for (summary, mut finding) in summaries.iter_mut().zip(deciding) {
-            let rest = finding.as_ref().and_then(|found| summary.text_after(found));
             let unamended = summary.findings.clone();
             causes.add_to(finding.as_mut_slice());
             causes.add_to(&mut summary.findings);
-            summary.derive(finding, &check);
-            if let Some(rest) = rest {
-                summary.append_amended(rest, &unamended);
+            if finding.is_some() {
+                summary.amend_other_causes(&unamended);
             }
+            summary.derive(finding, &check);
         }
         summaries
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use gateway_findings::report::{Finding, Layer, LayerName, Report, ReportedObject, Severity};
-use gateway_graph::{Graph, Node, Tier};
+use gateway_graph::{Graph, Tier};
 use gateway_reports::status::{self, ObjectState, StatusRow};
 
 use crate::client::network_policies::{self, BlockedHop, NetworkPolicyCheck, TrafficBlock};
@@ -57,7 +57,7 @@ pub(super) fn of_nodes(graph: &Graph) -> Vec<Summary> {
     let mut summaries = Vec::new();
     for node in &graph.nodes {
         let Some(object) = node.object.clone() else { continue };
-        let owners = match (node.tier, rule_index(node)) {
+        let owners = match (node.tier, node.rule) {
             (Tier::Backend, _) => rules_by_backend.remove(node.id.as_str()).unwrap_or_default(),
             (Tier::Listener, _) => vec![(object.clone(), SummarizedPart::Listener(node.name.clone()))],
             (_, Some(rule)) => vec![(object.clone(), SummarizedPart::Rule(rule))],
@@ -70,6 +70,8 @@ pub(super) fn of_nodes(graph: &Graph) -> Vec<Summary> {
             layer: node.layer,
             why: node.why.clone(),
             code: node.code.clone(),
+            causes: node.causes.clone(),
+            more_errors: None,
         };
         summaries.push(Summary {
             row,
@@ -88,6 +90,7 @@ pub(super) fn update_nodes(graph: &mut Graph, summaries: Vec<Summary>) {
         node.layer = row.layer;
         node.why = row.why;
         node.code = row.code;
+        node.causes = row.causes;
     }
     graph.nodes.sort_by_key(|node| (node.tier, node.stands_for, node.state));
 }
@@ -109,7 +112,7 @@ fn rules_by_backend(graph: &Graph) -> BTreeMap<&str, Vec<(ReportedObject, Summar
     for (id, backends) in backends_by_rule {
         if let Some(node) = nodes.get(id)
             && let Some(route) = &node.object
-            && let Some(rule) = rule_index(node)
+            && let Some(rule) = node.rule
         {
             for backend in &backends {
                 let part = if backends.len() == 1 {
@@ -122,14 +125,6 @@ fn rules_by_backend(graph: &Graph) -> BTreeMap<&str, Vec<(ReportedObject, Summar
         }
     }
     rules
-}
-
-/// The index of a rule, which ends the ID of its node.
-fn rule_index(node: &Node) -> Option<usize> {
-    if node.tier != Tier::Rule {
-        return None;
-    }
-    node.id.rsplit('/').next()?.parse().ok()
 }
 
 impl Summary {
@@ -201,20 +196,19 @@ impl Summary {
         }
     }
 
-    /// What its row says after the cause of `finding`, such as the other errors of a Route.
-    pub(super) fn text_after(&self, finding: &Finding) -> Option<String> {
-        let (_, rest) = self.row.why.split_once(&finding.cause)?;
-        Some(rest.to_owned())
-    }
-
-    /// Appends `text` to its row, with the causes of its findings in place of those of the `unamended` ones.
-    pub(super) fn append_amended(&mut self, mut text: String, unamended: &[Finding]) {
+    /// Gives the row's other causes the words of its findings, which were the `unamended` ones.
+    pub(super) fn amend_other_causes(&mut self, unamended: &[Finding]) {
+        let mut causes = std::mem::take(&mut self.row.causes);
         for (old, new) in unamended.iter().zip(&self.findings) {
-            text = text.replace(&old.cause, &new.cause);
+            let stated = self.row.cause_for(old);
+            for cause in causes.iter_mut().skip(1) {
+                // An older agent gives a cause no ID.
+                if cause.text == stated.text && (cause.finding.is_none() || cause.finding == stated.finding) {
+                    *cause = self.row.cause_for(new);
+                }
+            }
         }
-        if !self.row.why.ends_with(&text) {
-            self.row.why.push_str(&text);
-        }
+        self.row.causes = causes;
     }
 
     /// Derives the row again, from its amended `deciding` finding and from the blocks of `check`.
@@ -241,6 +235,13 @@ impl Summary {
                 network_policies::add_to_layer(last, owner, [block]);
             }
         }
-        self.row = status::row(self.row.object.clone(), self.row.parent.clone(), &layers, true);
+        let derived = status::row(self.row.object.clone(), self.row.parent.clone(), &layers, true);
+        let earlier = std::mem::replace(&mut self.row, derived);
+        for cause in earlier.causes.into_iter().skip(1) {
+            self.row.add_cause(cause);
+        }
+        if let Some(count) = earlier.more_errors {
+            self.row.count_more_errors(count);
+        }
     }
 }

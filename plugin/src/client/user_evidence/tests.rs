@@ -270,9 +270,12 @@ fn row_node_and_report_of_an_object_have_the_same_state_and_cause() {
 
         // The graph has the second error on its own rule.
         if name == "empty" {
-            expected
-                .why
-                .push_str("; also, the selector `app=second` of Service shop/second matches no pod");
+            let second = expected.cause_for(&report.first_broken().unwrap().findings[1]);
+            assert_eq!(
+                second.text,
+                "the selector `app=second` of Service shop/second matches no pod"
+            );
+            expected.add_cause(second);
         }
         assert_eq!(*row, expected);
     }

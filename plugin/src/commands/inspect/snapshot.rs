@@ -7,10 +7,11 @@ use gateway_plugin_input::flags::{FileFlags, KustomizeFlags};
 use gateway_plugin_input::input::Reader;
 use gateway_proto::v1::ResourcesRequest;
 use gateway_reports::facts::ExplainContext;
+use gateway_xds::UsualName;
 use gateway_xds::table::ResourceType;
 
 use super::selected_fleets;
-use crate::args::inspect::snapshot::Snapshot;
+use crate::args::inspect::snapshot::SnapshotArgs;
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::ScopeFlags;
 use crate::args::source::AgentFlags;
@@ -24,8 +25,8 @@ use crate::repository::renderer;
 ///
 /// # Errors
 /// When files can't be read, or the agent doesn't respond.
-pub fn run(args: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Snapshot {
+pub fn run(args: &SnapshotArgs, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let SnapshotArgs {
         gateway,
         scope,
         files,
@@ -93,7 +94,11 @@ pub(in crate::commands) fn resources(
         for kind in ResourceType::ALL {
             let translated = served(&context, &fleet, &snapshot.table, kind);
             for (item, resource) in translated.into_iter().zip(snapshot.table.of(kind).iter()) {
-                let sent = snapshot.wire.of(kind).by_usual_name(&resource.name).next();
+                let sent = snapshot
+                    .wire
+                    .of(kind)
+                    .with_usual_name(UsualName::of(&resource.name))
+                    .next();
                 let version = sent.unwrap_or(resource).version_info();
                 items.push(ResourceItem { version, ..item });
             }

@@ -20,7 +20,7 @@ use gateway_tree::Tree;
 use gateway_tree::chart_values::changes::changed_releases;
 use gateway_tree::cluster::{Assumptions, TreeCluster};
 use gateway_tree::document::Document;
-use gateway_tree::ledger::comparison::{ComparedWith, uncompared};
+use gateway_tree::inventory::comparison::{ComparedWith, uncompared};
 use gateway_tree::revision::Checkout;
 
 use super::relevance;
@@ -278,7 +278,7 @@ pub(super) fn preview(tree: &Tree, earlier: Option<&EarlierTree>, files: &FileFl
         }
     }
 
-    let not_compared = earlier.map(|earlier| uncompared(&earlier.tree.ledger, &tree.ledger, &earlier.origin));
+    let not_compared = earlier.map(|earlier| uncompared(&earlier.tree.inventory, &tree.inventory, &earlier.origin));
     let merged = Preview::of_clusters(previews);
     Preview {
         skipped: tree.skipped.clone(),

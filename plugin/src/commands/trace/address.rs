@@ -365,7 +365,7 @@ mod tests {
             generation: None,
             origin: None,
         };
-        trace.findings.push(NO_ADDRESS.found(gateway, "it is pending"));
+        trace.findings.push(NO_ADDRESS.finding(gateway, "it is pending"));
         assert_eq!(sent(trace).cause.as_deref(), Some("the Gateway has no address"));
     }
 }

@@ -20,7 +20,7 @@ use self::cases::{Expectation, TraceCase, TraceCaseResult};
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::ScopeFlags;
 use crate::args::syntax::objects::{ALL_TYPES, is_kind, parse, parse_gateway};
-use crate::args::trace::{ClientConnection, Trace};
+use crate::args::trace::{ClientConnection, TraceArgs};
 use crate::client::{AgentLocation, FileQueries, Queries, QueryClient, report_gaps};
 use crate::commands::objects::ObjectFinder;
 use crate::render::junit::junit;
@@ -54,7 +54,7 @@ struct TraceQuery {
 ///
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
-pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+pub fn run(args: &TraceArgs, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     if names_object(args) {
         return trace_object(args, printer);
     }
@@ -76,7 +76,7 @@ pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
 }
 
 /// Traces the changes of an object.
-fn trace_object(args: &Trace, printer: &mut Printer<'_>) -> CommandResult {
+fn trace_object(args: &TraceArgs, printer: &mut Printer<'_>) -> CommandResult {
     if !args.files.is_empty() {
         return Err(Failure::usage(
             "tracing an object's changes needs a running agent: remove -f",
@@ -97,7 +97,7 @@ fn trace_object(args: &Trace, printer: &mut Printer<'_>) -> CommandResult {
 
 /// Runs `query` in each relevant cluster of the files.
 fn trace_in_files(
-    args: &Trace,
+    args: &TraceArgs,
     query: &TraceQuery,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
@@ -134,7 +134,7 @@ fn trace_in_files(
 
 impl TraceQuery {
     /// Parses the arguments, and reads the files that they name.
-    fn from_args(args: &Trace, reader: &mut Reader<'_>) -> Result<Self, Failure> {
+    fn from_args(args: &TraceArgs, reader: &mut Reader<'_>) -> Result<Self, Failure> {
         let requests = match &args.cases {
             Some(path) => Requests::Cases(read_cases(path, reader)?),
             None => Requests::Single(Box::new(request_from_args(args)?)),
@@ -146,7 +146,7 @@ impl TraceQuery {
     }
 
     /// Whether the result in `cluster` is worth showing, if the files have several clusters.
-    fn concerns(&self, args: &Trace, cluster: &TranslatedCluster) -> Result<bool, Failure> {
+    fn concerns(&self, args: &TraceArgs, cluster: &TranslatedCluster) -> Result<bool, Failure> {
         let Requests::Single(request) = &self.requests else {
             return Ok(true);
         };
@@ -156,7 +156,7 @@ impl TraceQuery {
         Ok(trace.winner().is_some() || trace.has_undetermined_route())
     }
 
-    fn run(&self, args: &Trace, source: &TraceSource<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    fn run(&self, args: &TraceArgs, source: &TraceSource<'_>, printer: &mut Printer<'_>) -> CommandResult {
         let named = named_gateway(args, source.queries())?;
         let gateway = named.as_ref();
         match &self.requests {
@@ -174,7 +174,7 @@ fn read_cases(path: &Path, reader: &mut Reader<'_>) -> Result<Vec<TraceCase>, Fa
 
 /// Traces the requests of `--cases`.
 fn trace_cases(
-    args: &Trace,
+    args: &TraceArgs,
     source: &TraceSource<'_>,
     cases: &[TraceCase],
     gateway: Option<&ObjectKey>,
@@ -223,8 +223,8 @@ fn describe_doubts(trace: &Report) -> String {
 }
 
 /// The request that the arguments describe.
-fn request_from_args(args: &Trace) -> Result<Request, Failure> {
-    let Trace {
+fn request_from_args(args: &TraceArgs) -> Result<Request, Failure> {
+    let TraceArgs {
         request,
         method,
         headers,
@@ -257,7 +257,7 @@ fn request_from_args(args: &Trace) -> Result<Request, Failure> {
 
 /// Traces one request, and sends it with `--live`.
 fn trace_request(
-    args: &Trace,
+    args: &TraceArgs,
     source: &TraceSource<'_>,
     request: &Request,
     gateway: Option<&ObjectKey>,
@@ -326,7 +326,7 @@ fn require_verified_certificates(report: &Report) -> Result<(), Failure> {
 }
 
 /// Compares `report` with `--expect` and `--expect-route`. Without them, the request has to succeed as predicted.
-fn check_expectation(args: &Trace, report: &Report, printer: &mut Printer<'_>) -> Exit {
+fn check_expectation(args: &TraceArgs, report: &Report, printer: &mut Printer<'_>) -> Exit {
     let expected = Expectation {
         status: args.expect,
         route: args.expect_route.clone(),
@@ -389,7 +389,7 @@ fn read_pem(path: Option<&Path>, reader: &mut Reader<'_>) -> Result<Option<Vec<u
 }
 
 /// Whether the arguments name an object, and not a request. A URL needs no scheme, so a name needs a type or `--follow`.
-fn names_object(args: &Trace) -> bool {
+fn names_object(args: &TraceArgs) -> bool {
     let Some(first) = args.request.first() else {
         return false;
     };
@@ -406,7 +406,7 @@ fn names_object(args: &Trace) -> bool {
 }
 
 /// The only argument, if it can be both a name without a type and a URL without a scheme.
-fn name_or_url(args: &Trace) -> Option<&str> {
+fn name_or_url(args: &TraceArgs) -> Option<&str> {
     let [word] = args.request.as_slice() else {
         return None;
     };
@@ -414,7 +414,7 @@ fn name_or_url(args: &Trace) -> Option<&str> {
 }
 
 /// The Gateway that `--gateway` names. The first of two parts is always its namespace.
-fn named_gateway(args: &Trace, source: &dyn Queries) -> Result<Option<ObjectKey>, Failure> {
+fn named_gateway(args: &TraceArgs, source: &dyn Queries) -> Result<Option<ObjectKey>, Failure> {
     if args.gateway.is_none() {
         return Ok(None);
     }

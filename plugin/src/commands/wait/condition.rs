@@ -8,6 +8,7 @@ use gateway_api::gateway_api::references::ParentReference;
 use gateway_findings::catalogue::{FILE_BROKEN, NO_SUCH_OBJECT, has_code};
 use gateway_findings::query::{ExplainKind, ExplainQuery};
 use gateway_findings::report::Report;
+use gateway_legacy::AddLinks;
 use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use kube::api::ApiResource;
 use serde::Deserialize;
@@ -70,6 +71,12 @@ struct AgentAnswer {
     /// The parents that a Route names. An older agent doesn't send them.
     #[serde(default, rename = "parentRefs")]
     parent_refs: Vec<ParentReference>,
+}
+
+impl AddLinks for AgentAnswer {
+    fn add_links(&mut self) {
+        self.report.add_links();
+    }
 }
 
 /// `parent` with the defaults that apply in a Route of `namespace`. Controllers differ in whether they write those.

@@ -210,7 +210,7 @@ pub(super) mod tests {
     fn report_with_finding(name: LayerName, definition: FindingType, severity: Severity) -> Report {
         let finding = Finding {
             severity,
-            ..definition.found(report(1, Vec::new()).object, "so it is")
+            ..definition.finding(report(1, Vec::new()).object, "so it is")
         };
         let verdict = if severity == Severity::Error {
             Verdict::No

@@ -248,6 +248,7 @@ fn incident_entry(timeline: &Timeline, incident: &Incident) -> Entry {
         object,
         count: _,
         text,
+        cause: _,
     } = incident;
     // An interval of the history has no order within it. A change in the first one is most likely the beginning.
     let is_coarse = *interval_seconds >= 60;

@@ -116,6 +116,8 @@ impl ComparedRow {
             layer,
             why: _,
             code,
+            causes: _,
+            more_errors: _,
         } = row;
         Self {
             object: object.to_string(),
@@ -264,6 +266,8 @@ fn cells(row: &StatusRow, status: &GroupedStatus, name_width: usize, style: &Sty
         layer: _,
         why: _,
         code: _,
+        causes: _,
+        more_errors: _,
     } = row;
     let ReportedObject {
         kind,
@@ -404,6 +408,8 @@ mod tests {
             layer,
             why: why.to_owned(),
             code: code.map(str::to_owned),
+            causes: Vec::new(),
+            more_errors: None,
         }
     }
 

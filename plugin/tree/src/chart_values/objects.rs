@@ -301,7 +301,7 @@ impl Approximation<'_> {
             return;
         }
         let object = document.reported_at(&fault.path);
-        let finding = FIELD_NOT_READ.found(object, fault.message.clone()).at(&fault.path);
+        let finding = FIELD_NOT_READ.finding(object, fault.message.clone()).at(&fault.path);
         self.content
             .findings
             .push(finding.fix("correct the value in the values of the release"));

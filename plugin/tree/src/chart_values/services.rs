@@ -124,7 +124,10 @@ impl<'r> ServicesInValues<'r> {
         }
         let mut finding = Finding {
             severity: Severity::Warning,
-            ..NO_SUCH_BACKEND.found(route.reported_at(&path), cause).at(path).fix(fix)
+            ..NO_SUCH_BACKEND
+                .finding(route.reported_at(&path), cause)
+                .at(path)
+                .fix(fix)
         };
         if let Some(why) = release.first_doubt() {
             weaken(&mut finding, &why);

@@ -238,7 +238,7 @@ impl Rendered<'_> {
                         && declared.objects.contains(&object_id(document))
                 };
                 if documents.iter().any(is_deployed) {
-                    // The ledger lists a file, but not a directory whose files are also deployed.
+                    // The inventory lists a file, but not a directory whose files are also deployed.
                     if !part.is_file {
                         let why = format!("{why}, and it has an object that is deployed from another path");
                         self.notes.leave_unchecked(files.name(&root), why);

@@ -419,7 +419,7 @@ impl Search<'_> {
         let ports = list(ports.iter().map(ToString::to_string), "and");
         let cause = format!("Service {key} has no port {port}; its ports are {ports}");
         let mut finding = NO_SUCH_BACKEND
-            .found(referrer(reference), cause)
+            .finding(referrer(reference), cause)
             .at(field)
             .fix(NO_SUCH_BACKEND.fix);
         let mut doubts = self.expected.unknowns.doubts_of(&finding.object).iter();
@@ -578,7 +578,7 @@ impl Search<'_> {
             let why = format!("{} may add listeners", list(files, "and"));
             let cause = format!("Gateway {key} has no listener {} in the files", list(listeners, "or"));
             let mut finding = NO_SUCH_SECTION
-                .found(reported("Gateway", key), cause)
+                .finding(reported("Gateway", key), cause)
                 .at("spec.listeners")
                 .fix("add the listeners to the Gateway, or apply the patch in a kustomization");
             weaken(&mut finding, &why);
@@ -642,7 +642,7 @@ impl Search<'_> {
         let Reference { key, path, .. } = reference;
         let cause = format!("there is no Secret {key} in the files");
         let mut finding = NO_SUCH_CERTIFICATE
-            .found(referrer(reference), cause)
+            .finding(referrer(reference), cause)
             .at(format!("{path}.name"))
             .fix(NO_SUCH_CERTIFICATE.fix);
         weaken(&mut finding, why);
@@ -777,7 +777,7 @@ impl Search<'_> {
                 continue;
             }
             let mut finding = NO_SUCH_BACKEND
-                .found(referrer(reference), format!("there is no Service {key} in the files"))
+                .finding(referrer(reference), format!("there is no Service {key} in the files"))
                 .at(format!("{}.name", reference.path))
                 .fix("add the Service, or pass its file with -f");
             weaken(&mut finding, doubt);
@@ -807,7 +807,7 @@ impl Search<'_> {
                 continue;
             }
             let finding = BACKEND_NOT_IN_FILES
-                .found(referrer(reference), cause.clone())
+                .finding(referrer(reference), cause.clone())
                 .at(format!("{}.name", reference.path))
                 .fix(BACKEND_NOT_IN_FILES.fix);
             self.expected.findings.push(finding);

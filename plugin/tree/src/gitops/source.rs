@@ -101,7 +101,7 @@ pub(crate) fn has_unknown_file(declaration: &Document) -> bool {
 /// The error for a `declaration` whose values `file` the repository lacks.
 pub(crate) fn missing_values_finding(declaration: &Document, file: &str) -> Finding {
     let cause = format!("its chart can't be rendered, because the values file {file} doesn't exist");
-    let finding = BUILD_FAILS.found(declaration.reported_at("spec"), cause);
+    let finding = BUILD_FAILS.finding(declaration.reported_at("spec"), cause);
     finding.fix("correct the path, or add the file")
 }
 

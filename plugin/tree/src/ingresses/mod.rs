@@ -14,7 +14,7 @@ pub(crate) use self::gaps::InputGaps;
 use super::budget::RenderBudget;
 use super::clusters::{ClusterContent, DeployedPart, sort_into_clusters};
 use super::content::Content;
-use super::ledger::ReadFiles;
+use super::inventory::ReadFiles;
 use super::loader::{Loader, TreeRequest};
 use super::{configuration, manifests, possible_names};
 use gateway_plugin_input::decoding::Configuration;

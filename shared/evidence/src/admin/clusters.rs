@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
+use gateway_xds::UsualName;
 use gateway_xds::table::ResourcesOfType;
-use gateway_xds::without_content_hash;
 
 use super::load::{ClusterLoad, MIN_WAITING};
 use crate::live::{EndpointCount, EndpointFailure, FailingEndpoint, RegionHealth};
@@ -111,7 +111,7 @@ impl ClusterStatuses {
         let mut seen = BTreeSet::new();
         self.clusters.retain_mut(|cluster| {
             let is_removed = sent.has_no_successor(&cluster.name);
-            cluster.name.truncate(without_content_hash(&cluster.name).len());
+            cluster.name.truncate(UsualName::of(&cluster.name).as_str().len());
             !is_removed && seen.insert(cluster.name.clone())
         });
         self.positions = OnceLock::new();

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_xds::UsualName;
 use gateway_xds::kept_names::{KeptNames, ProxyListeners};
 use gateway_xds::table::{ResourceType, ResourcesOfType, XdsResources};
-use gateway_xds::without_content_hash;
 use serde::Deserialize;
 
 use super::clusters::ClusterStatuses;
@@ -92,7 +92,7 @@ impl ConfigDump {
             .filter_map(|config| config.cluster.name.as_mut())
         {
             if sent.get(name).is_some() {
-                name.truncate(without_content_hash(name).len());
+                name.truncate(UsualName::of(name).as_str().len());
             }
         }
         self
@@ -172,7 +172,7 @@ pub fn admin_facts(listeners: ConfigDump, warming: ConfigDump, statuses: &Cluste
     admin.warming_clusters = warming
         .configs
         .into_iter()
-        .filter_map(|config| Some(without_content_hash(&config.cluster.name?).to_owned()))
+        .filter_map(|config| Some(UsualName::of(&config.cluster.name?).as_str().to_owned()))
         .collect();
     admin.endpoints = statuses.endpoint_counts();
     admin.healthy_addresses = statuses.healthy_addresses();

@@ -1,6 +1,6 @@
-//! The lines of evidence that code reads again. A `Finding` in JSON has no other place for them.
+//! The lines of evidence that code reads again. It finds them by their labels.
 
-use crate::report::{Fact, Finding, REFERS_TO};
+use crate::report::{Fact, Finding};
 
 /// What such a line says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -9,8 +9,6 @@ pub enum EvidenceKind {
     Starting,
     /// The finding rests on a partial result or an assumption.
     Uncertain,
-    /// The object that the finding's field refers to.
-    RefersTo,
     /// The annotation that makes cert-manager issue a missing Secret.
     IssuerAnnotation,
     /// When a certificate becomes valid.
@@ -29,7 +27,6 @@ impl EvidenceKind {
         match self {
             Self::Starting => "starting",
             Self::Uncertain => "uncertain",
-            Self::RefersTo => REFERS_TO,
             Self::IssuerAnnotation => "annotation",
             Self::ValidFrom => "valid from",
             Self::Also => "also",

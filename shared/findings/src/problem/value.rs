@@ -11,6 +11,7 @@ use super::lookup::ProblemLookup;
 use crate::catalogue::FindingType;
 use crate::columns::FindingTraits;
 use crate::fix::Fix;
+use crate::link::{FindingId, HostnameMismatch, StatedCause};
 use crate::report::{Fact, Finding, REFERS_TO, ReportedObject, Severity};
 
 /// One occurrence of an entry of the catalogue. Its `cause` is only compared as a whole, to find repetitions.
@@ -32,6 +33,10 @@ pub struct Problem {
     pub breaks: Vec<String>,
     /// The object that its field refers to.
     pub refers_to: Option<Referent>,
+    /// Whether the caller may not see the name of that object.
+    pub is_referent_hidden: bool,
+    /// The hostnames, if a listener takes none of a Route's.
+    pub hostnames: Option<Box<HostnameMismatch>>,
     /// The problem of which it is only the effect.
     pub caused_by: Option<Box<Self>>,
     /// What it rests on, besides what follows from its code and its field.
@@ -72,6 +77,18 @@ impl Referent {
             port: None,
         }
     }
+
+    /// The object, without the port.
+    pub fn into_object(self) -> ReportedObject {
+        let Self { kind, key, port: _ } = self;
+        ReportedObject {
+            kind,
+            namespace: key.namespace.to_string(),
+            name: key.name.to_string(),
+            generation: None,
+            origin: None,
+        }
+    }
 }
 
 impl fmt::Display for Referent {
@@ -97,6 +114,8 @@ impl FindingType {
             path: None,
             breaks: Vec::new(),
             refers_to: None,
+            is_referent_hidden: false,
+            hostnames: None,
             caused_by: None,
             lookups: Vec::new(),
             lacks_grant: false,
@@ -175,6 +194,23 @@ impl Problem {
         self.code == other.code && self.cause == other.cause
     }
 
+    /// Its cause as a row or an incident states it, in these words.
+    pub fn stated_as(&self, text: &str) -> StatedCause {
+        StatedCause {
+            finding: Some(FindingId::new(self.code.code(), &self.object, self.path.clone())),
+            text: text.to_owned(),
+        }
+    }
+
+    /// The object that its field refers to, unless the caller may not see that object's name.
+    pub const fn visible_referent(&self) -> Option<&Referent> {
+        if self.is_referent_hidden {
+            None
+        } else {
+            self.refers_to.as_ref()
+        }
+    }
+
     /// Whether its severity is `error`.
     pub fn is_error(&self) -> bool {
         self.severity == Severity::Error
@@ -199,6 +235,7 @@ impl Problem {
 
 impl From<Problem> for Finding {
     fn from(problem: Problem) -> Self {
+        let refers_to = problem.visible_referent().cloned().map(Referent::into_object);
         let Problem {
             code,
             reason: _,
@@ -208,6 +245,8 @@ impl From<Problem> for Finding {
             path,
             breaks: _,
             refers_to: _,
+            is_referent_hidden: _,
+            hostnames,
             caused_by: _,
             lookups: _,
             lacks_grant: _,
@@ -224,6 +263,8 @@ impl From<Problem> for Finding {
             acknowledged,
             object,
             path,
+            refers_to,
+            hostnames: hostnames.map(|hostnames| *hostnames),
             cause,
             since,
             evidence,

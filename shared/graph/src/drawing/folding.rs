@@ -7,7 +7,7 @@ use gateway_reports::status::ObjectState;
 
 use super::explanation::has_problem;
 use super::relatives::Relatives;
-use crate::node::{Edge, Graph, MATCHES_EVERYTHING, Node, Tier};
+use crate::node::{Edge, Graph, Node, Tier};
 
 /// So many healthy siblings take little room, and stay unfolded.
 const MAX_UNFOLDED: usize = 3;
@@ -97,7 +97,7 @@ fn group(id: String, tier: Tier, state: ObjectState, members: &[&Node]) -> Node 
         let size = member.stands_for.unwrap_or(1);
         if names.len() == MAX_NAMES {
             unnamed += size;
-        } else if let Some(namespace) = member.grouped_namespace() {
+        } else if let Some(namespace) = member.grouped_namespace.as_deref() {
             names.push(format!("{size} in {namespace}"));
         } else if member.stands_for.is_none() {
             names.push(member.name.clone());
@@ -116,10 +116,15 @@ fn group(id: String, tier: Tier, state: ObjectState, members: &[&Node]) -> Node 
         name: count(total(members), tier.label()),
         detail: String::new(),
         stands_for: Some(total(members)),
+        grouped_namespace: None,
+        port: None,
+        rule: None,
+        matches_everything: false,
         state,
         layer: None,
         why,
         code: None,
+        causes: Vec::new(),
     }
 }
 
@@ -137,7 +142,7 @@ pub(super) fn merge_lone_rules(graph: &mut Graph) {
             && (!has_problem(rule) || rule.why.is_empty())
         {
             routes_by_rule.insert(rule.id.clone(), route.id.clone());
-            if !rule.detail.is_empty() && !MATCHES_EVERYTHING.contains(&rule.detail.as_str()) {
+            if !rule.detail.is_empty() && !rule.matches_everything {
                 matches_by_route.insert(route.id.clone(), rule.detail.clone());
             }
         }

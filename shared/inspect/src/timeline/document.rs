@@ -1,6 +1,7 @@
 //! The document `Timeline`: the traffic and the changes of up to an hour.
 
 use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_findings::link::StatedCause;
 use gateway_findings::report::ReportedObject;
 use serde::{Deserialize, Serialize};
 
@@ -231,6 +232,8 @@ pub struct Incident {
     pub count: u64,
     /// What happened, such as `26 of 60 requests got 500 (from the backend)`.
     pub text: String,
+    /// The finding that `text` gives as the cause.
+    pub cause: Option<StatedCause>,
 }
 
 /// What was bad in an incident.

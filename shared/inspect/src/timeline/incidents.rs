@@ -151,6 +151,7 @@ pub(super) fn proxy_outages(
                     object: object.unwrap_or_else(|| identity("Gateway", &ObjectKey::new("", "(hidden)"))),
                     count: 0,
                     text: "no proxy was ready, so clients could not connect".to_owned(),
+                    cause: None,
                 });
             }
         }
@@ -247,6 +248,7 @@ impl CountedIncident {
         } = &self.incident;
         let mut lines = Vec::from_iter(symptom.map(|symptom| self.describe_requests(symptom)));
         let mut object = self.owners.first()?;
+        let mut stated = None;
         if let Some(found) = cause {
             let problem = &found.problem;
             let label = if lines.is_empty() { "" } else { "cause: " };
@@ -255,6 +257,7 @@ impl CountedIncident {
             } else {
                 &problem.cause
             };
+            stated = Some(problem.stated_as(words));
             lines.push(format!("{label}{words} ({})", problem.code.code()));
             lines.extend(
                 problem
@@ -280,6 +283,7 @@ impl CountedIncident {
             object: identity(&object.kind, &object.object_key()),
             count: symptom.map_or(0, |symptom| symptom.count(&self.counts)),
             text: lines.join("\n"),
+            cause: stated,
         })
     }
 

@@ -265,7 +265,7 @@ impl TimelineScope {
     ) -> Option<TrafficSource<'h>> {
         let translation = &context.outcome.translation;
         let listener = ListenerId::parse(&id.rule);
-        if listener.is_some_and(|listener| listener.scope() == ListenerScope::Routed) {
+        if listener.is_some_and(|listener| listener.scope == ListenerScope::Routed) {
             return None;
         }
         let envoy_port = listener.map_or(0, |listener| u32::from(listener.port));

@@ -107,7 +107,9 @@ fn unknown(trace: Trace, why: String) -> (Trace, Option<String>) {
         answer: ExpectedResponse::without_status("unknown"),
         cause: Some(why.clone()),
         backends: Vec::new(),
+        decided_by: None,
         fix: Vec::new(),
+        fix_refers_to: None,
         sent: None,
         ..trace
     };

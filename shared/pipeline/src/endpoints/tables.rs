@@ -6,6 +6,7 @@ use std::sync::Arc;
 use gateway_api::config::Config;
 use gateway_api::envoy_gateway::extension::XdsTranslatorHook;
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_xds::UsualName;
 use gateway_xds::served_endpoints::{self, Assignment, LocalityBackend};
 use gateway_xds::table::{ResourceType, ResourcesOfType, XdsResourceChange, XdsResources};
 
@@ -94,7 +95,7 @@ impl ServedTables {
     fn translated_assignment(&self, name: &str) -> Option<Assignment> {
         Some(Assignment {
             in_table: Arc::clone(self.translated_table.get(name)?),
-            on_wire: Arc::clone(self.translated_wire.by_usual_name(name).next()?),
+            on_wire: Arc::clone(self.translated_wire.with_usual_name(UsualName::of(name)).next()?),
         })
     }
 }

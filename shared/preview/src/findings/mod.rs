@@ -81,7 +81,7 @@ fn lost_authentication(request: &RequestChange) -> Option<Finding> {
     }
     let route = request.after.route.clone()?;
     let cause = "requests that require authentication or authorization will be allowed without it";
-    Some(LOSES_AUTHENTICATION.found(route, cause).fix(LOSES_AUTHENTICATION.fix))
+    Some(LOSES_AUTHENTICATION.finding(route, cause).fix(LOSES_AUTHENTICATION.fix))
 }
 
 /// Removes pairs from the problems with one identity, and returns the later of each. An error that was a warning is new.

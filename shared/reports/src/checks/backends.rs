@@ -85,7 +85,10 @@ pub(super) fn empty_backend_problems(
         .faults
         .iter()
         .any(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED);
-    let has_empty_backend = context.memo.once(|| backends.iter().any(|backend| is_empty(backend)));
+    let has_empty_backend = context
+        .indexes
+        .has_empty_backend
+        .once(|| backends.iter().any(|backend| is_empty(backend)));
     if is_refused || !context.outcome.config.backend_enabled || !*has_empty_backend {
         return Vec::new();
     }

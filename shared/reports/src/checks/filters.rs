@@ -159,6 +159,10 @@ pub(super) fn route_filter(rule: &ServedRule<'_>, filter: &Value) -> Option<(Obj
     let key = ObjectKey::new(&rule.route.key.namespace, reference.get("name")?.as_str()?);
     let stored = rule.context.outcome.resources.get(FILTER_KIND, &key)?;
     // Each match of each Route that refers to it needs the manifest. A decoded object can always be encoded.
-    let manifest = rule.context.memo.get(&key, || stored.manifest().unwrap_or_default());
+    let manifest = rule
+        .context
+        .indexes
+        .filter_manifests
+        .get(&key, || stored.manifest().unwrap_or_default());
     Some((key, manifest))
 }

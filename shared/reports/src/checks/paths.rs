@@ -63,7 +63,7 @@ fn oidc_path_problem(setting: Setting, cause: String) -> Problem {
 /// All routes of `listener`, by hostname. Their label is empty.
 pub(super) fn all_routes(context: &ExplainContext<'_>, listener: &HttpListener) -> Rc<RoutesByHost> {
     let index = || routes_by_host(listener, |_| Some(String::new()));
-    context.memo.get(listener.core.name.as_str(), index)
+    context.indexes.all_routes.get(listener.core.name.as_str(), index)
 }
 
 /// The route for `path` among those with `hostname` at the listener `ir_name`.

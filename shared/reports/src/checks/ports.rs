@@ -135,7 +135,10 @@ fn conflicting_listener(
     let gateway = gateway_of(context, &key)?;
     let xds = context.outcome.translation.xds.get(&gateway.ir_key)?;
     let setting = (Arc::clone(&gateway.ir_key), setting_index);
-    let differing = context.memo.get(&setting, || differing_listeners(xds, setting_index));
+    let differing = context
+        .indexes
+        .differing_listeners
+        .get(&setting, || differing_listeners(xds, setting_index));
 
     let of_gateway = context.listeners_of(gateway, &Parent::gateway(key.clone()));
     let of_set = context.listeners_of(gateway, &Parent::listener_set(key));

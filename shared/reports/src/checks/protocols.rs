@@ -112,7 +112,7 @@ fn uses_client_protocol(rule: &ServedRule<'_>, ir_key: &str, xds: &Xds) -> bool 
     let Some(destination) = &rule.ir.destination else {
         return false;
     };
-    let following: Rc<BTreeSet<Arc<str>>> = rule.context.memo.get(ir_key, || {
+    let following: Rc<BTreeSet<Arc<str>>> = rule.context.indexes.client_protocol_clusters.get(ir_key, || {
         let shared = xds.backend_clusters.iter();
         let following = shared.filter(|cluster| cluster.use_client_protocol == Some(true));
         following.map(|cluster| Arc::clone(&cluster.name)).collect()

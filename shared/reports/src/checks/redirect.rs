@@ -153,7 +153,8 @@ impl RedirectCheck<'_, '_> {
         let positions = self
             .rule
             .context
-            .memo
+            .indexes
+            .first_http_listeners
             .get(&gateway.gateway.key(), || first_http_listeners(gateway));
         for other in positions.iter().filter_map(|position| gateway.listeners.get(*position)) {
             if scheme_of(other) == scheme && other.ir_name != self.listener.ir_name {
@@ -174,35 +175,40 @@ impl RedirectCheck<'_, '_> {
 
     /// Whether any listener serves `target`. Another Gateway may serve the same host there.
     fn is_served(&self, target: ClientTarget<'_>) -> bool {
-        let memo = &self.rule.context.memo;
+        let indexes = &self.rule.context.indexes;
         let resources = &self.rule.context.outcome.resources;
         let fits = |listener: &Listener, port: i32| {
             (listener.protocol != ProtocolType::Http) == target.is_secure && listener.port == port
         };
         // The host only matters at the Gateways of other controllers.
-        let has_adopted = memo.once(|| {
+        let has_adopted = indexes.has_adopted_gateway.once(|| {
             resources
                 .gateways()
                 .iter()
                 .any(|gateway| is_adopted(resources, &gateway.key()))
         });
         let host = if *has_adopted { target.host } else { "" };
-        let is_served_by_a_gateway = memo.get(&(target.port, target.is_secure, host.to_owned()), || {
-            resources.gateways().iter().any(|gateway| {
-                let port = target.listener_port(resources, &gateway.key());
-                gateway.spec.listeners.iter().any(|listener| fits(listener, port))
-            })
-        });
+        let is_served_by_a_gateway =
+            indexes
+                .is_served_by_any_gateway
+                .get(&(target.port, target.is_secure, host.to_owned()), || {
+                    resources.gateways().iter().any(|gateway| {
+                        let port = target.listener_port(resources, &gateway.key());
+                        gateway.spec.listeners.iter().any(|listener| fits(listener, port))
+                    })
+                });
         if *is_served_by_a_gateway {
             return true;
         }
 
         let own = self.gateway.gateway.key();
         let port = target.listener_port(resources, &own);
-        *memo.get(&(own, port, target.is_secure), || {
-            let mut on_port = self.rule.context.listeners_on_port(self.gateway, port);
-            on_port.any(|other| fits(&other.listener, port))
-        })
+        *indexes
+            .is_served_by_own_gateway
+            .get(&(own, port, target.is_secure), || {
+                let mut on_port = self.rule.context.listeners_on_port(self.gateway, port);
+                on_port.any(|other| fits(&other.listener, port))
+            })
     }
 
     /// The problem for a redirect that leads back to its own rule, or to a path without a route.

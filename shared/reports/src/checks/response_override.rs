@@ -19,6 +19,7 @@ use gateway_ir::traffic::response_override::{ResponseOverride, ResponseOverrideR
 use super::paths::{all_routes, has_conditions, matches_path, matching_domains};
 use crate::facts::ExplainContext;
 use crate::indexes::host_routes::RankedRoute;
+use crate::indexes::values::RedirectObstacle;
 use crate::traffic::rule::ServedRule;
 
 /// A problem for each redirect in the rule's `responseOverride` that Envoy can't follow, or that hides a challenge.
@@ -70,16 +71,7 @@ fn replaces_challenge(entry: &ResponseOverrideRule) -> bool {
         && !matches!(entry.source, Some(ResponseOverrideSource::Backend))
 }
 
-/// Why Envoy can't follow a redirect.
-#[derive(Clone, Copy)]
-enum Obstacle {
-    NoRoute,
-    NoRouteForGet,
-    ApiKeyRemoved,
-    SessionRemoved,
-}
-
-impl Obstacle {
+impl RedirectObstacle {
     /// The end of the problem's cause.
     fn describe(self, target: &str) -> String {
         match self {
@@ -144,16 +136,16 @@ fn problem(rule: &ServedRule<'_>, ir_key: &str, index: usize, redirect: &Redirec
 }
 
 /// The routes that may get a redirected request, in order of precedence, or why there is none.
-type Targets = Result<Vec<Arc<HttpRoute>>, Obstacle>;
+type Targets = Result<Vec<Arc<HttpRoute>>, RedirectObstacle>;
 
-/// Those of `routes` that a GET request may reach. They may match `path`, which is the redirect's path if it sets one.
+/// The `routes` that a GET request may reach. They may match `path`, which is the redirect's path if it sets one.
 fn reachable(mut routes: Vec<Arc<HttpRoute>>, path: Option<&str>) -> Targets {
     if routes.is_empty() {
-        return Err(Obstacle::NoRoute);
+        return Err(RedirectObstacle::NoRoute);
     }
     routes.retain(|route| takes_get(route));
     if routes.is_empty() {
-        return Err(Obstacle::NoRouteForGet);
+        return Err(RedirectObstacle::NoRouteForGet);
     }
     // The request never gets past the first route that certainly matches it.
     if let Some(path) = path
@@ -167,13 +159,13 @@ fn reachable(mut routes: Vec<Arc<HttpRoute>>, path: Option<&str>) -> Targets {
 }
 
 /// What a request that passed `origin` lacks for all of `routes`.
-fn missing_credentials(origin: &HttpRoute, routes: &[Arc<HttpRoute>], has_query: bool) -> Option<Obstacle> {
+fn missing_credentials(origin: &HttpRoute, routes: &[Arc<HttpRoute>], has_query: bool) -> Option<RedirectObstacle> {
     // The redirect's own query may supply an API key.
     if !has_query && routes.iter().all(|target| needs_removed_key(origin, target)) {
-        return Some(Obstacle::ApiKeyRemoved);
+        return Some(RedirectObstacle::ApiKeyRemoved);
     }
     if routes.iter().all(|target| needs_removed_session(origin, target)) {
-        return Some(Obstacle::SessionRemoved);
+        return Some(RedirectObstacle::SessionRemoved);
     }
     None
 }
@@ -227,14 +219,14 @@ fn routes_of_target(rule: &ServedRule<'_>, ir_key: &str, host: &str, path: Optio
         let listeners = listeners_with_host(context, ir_key, entered, &domain);
         let Some(first) = listeners.first() else { continue };
         let target = (first.core.name.clone(), domain.clone(), path.map(str::to_owned));
-        return Some(context.memo.get(&target, || {
+        return Some(context.indexes.redirect_targets.get(&target, || {
             let routes = listeners
                 .iter()
                 .flat_map(|listener| routes_for(context, listener, &domain, path));
             reachable(routes.collect(), path)
         }));
     }
-    Some(Rc::new(Err(Obstacle::NoRoute)))
+    Some(Rc::new(Err(RedirectObstacle::NoRoute)))
 }
 
 /// The listeners that have routes for `domain`, of those whose routes Envoy searches at the listener `entered`.
@@ -253,7 +245,7 @@ fn listeners_with_host<'c>(
     let Some(xds) = context.outcome.translation.xds.get(ir_key) else {
         return Vec::new();
     };
-    let by_host = context.memo.get(ir_key, || {
+    let by_host = context.indexes.listeners_by_port_and_host.get(ir_key, || {
         let mut by_host: BTreeMap<(u32, Arc<str>), BTreeSet<usize>> = BTreeMap::new();
         for (position, listener) in xds
             .http

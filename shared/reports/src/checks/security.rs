@@ -1,6 +1,6 @@
 //! SecurityPolicies that no client can satisfy: references that lead nowhere, and credentials that can't be sent.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
@@ -20,6 +20,7 @@ use serde_json::{Value, json};
 
 use super::paths::{PathLookup, literal_path, route_for_path};
 use crate::facts::list_items;
+use crate::indexes::values::PreflightPaths;
 use crate::traffic::causes::login_cookies::EncryptedCookie;
 use crate::traffic::rule::{ServedRule, Setting};
 
@@ -174,7 +175,8 @@ fn unrouted_preflight(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFe
     let listener = rule.context.http_listener(ir_key, &rule.listener.ir_name)?;
     let by_host = rule
         .context
-        .memo
+        .indexes
+        .preflight_paths
         .get(listener.core.name.as_str(), || preflight_paths(listener));
     if by_host.get(&rule.ir.hostname).is_some_and(|paths| paths.cover(rule.ir)) {
         return None;
@@ -193,14 +195,6 @@ fn unrouted_preflight(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFe
         .fixes(options_matches_fix(&matches, method))
         .fix(PREFLIGHT_NOT_ROUTED.fix);
     Some(problem)
-}
-
-/// The paths of the routes of one hostname that have CORS and match preflight requests.
-#[derive(Default)]
-struct PreflightPaths {
-    /// The path matches, as JSON.
-    matches: BTreeSet<String>,
-    prefixes: BTreeSet<String>,
 }
 
 impl PreflightPaths {

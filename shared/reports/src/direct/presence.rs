@@ -19,8 +19,9 @@ use super::detached::{outdated_endpoints, why_unconfirmed};
 use crate::facts::ExplainContext;
 use crate::facts::provenance::GeneratedResources;
 use crate::facts::socket_address::format_address;
-use crate::indexes::memo::address_of;
-use crate::indexes::resource_sets::{ResourceSet, ResourceSets};
+use crate::indexes::generated::ResourceSet;
+use crate::indexes::resource_sets::ResourceSets;
+use crate::indexes::values::ProxyId;
 
 /// `admin` under the names of `table`. Controllers differ in which listener of a port names Envoy's listener and its
 /// route configuration. `addresses` is the text of Envoy's `/listeners`: a line `NAME::ADDRESS` for each active one.
@@ -76,8 +77,8 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
                 .problems
                 .push(problem.fix("check the Deployment of the proxies, and the controller's log"));
         }
-        for proxy in proxies {
-            check.add_proxy(ir_key, proxy, generated);
+        for (position, proxy) in proxies.iter().enumerate() {
+            check.add_proxy(ir_key, position, proxy, generated);
         }
     }
     check.into_layer()
@@ -94,7 +95,7 @@ struct PresenceCheck<'c, 'f> {
 
 impl PresenceCheck<'_, '_> {
     /// Checks whether a proxy of the fleet `ir_key` has the `generated` resources.
-    fn add_proxy(&mut self, ir_key: &str, proxy: &ProxyFacts, generated: &ResourceSet) {
+    fn add_proxy(&mut self, ir_key: &str, position: usize, proxy: &ProxyFacts, generated: &ResourceSet) {
         let admin = match &proxy.admin {
             Some(MaybeKnown::Is(admin)) => admin,
             Some(MaybeKnown::Unknown(why)) => {
@@ -106,19 +107,23 @@ impl PresenceCheck<'_, '_> {
         self.responding_proxies += 1;
 
         let context = self.context;
-        let missing = generated.memo.get(&address_of(admin), || {
-            list(missing_at_proxy(context, admin, generated), "and")
-        });
+        let id = &ProxyId::new(ir_key, position);
+        let missing = generated
+            .indexes
+            .missing_at_proxy
+            .get(id, || list(missing_at_proxy(context, id, admin, generated), "and"));
         if !missing.is_empty() {
             let cause = format!("Envoy doesn't have {missing}");
             let problem = NOT_AT_PROXY.problem(self.subject.clone(), cause);
             self.problems
                 .push(problem.fact("proxy", &proxy.node).fix(NOT_AT_PROXY.fix));
         }
-        let is_replaced = |name: &&String| !admin.has_cluster(name) && has_cluster_of_same_rule(context, admin, name);
-        let replaced = generated.memo.get(&address_of(admin), || {
-            generated.clusters.iter().find(is_replaced).cloned()
-        });
+        let is_replaced =
+            |name: &&String| !admin.has_cluster(name) && has_cluster_of_same_rule(context, id, admin, name);
+        let replaced = generated
+            .indexes
+            .replaced_at_proxy
+            .get(id, || generated.clusters.iter().find(is_replaced).cloned());
         if let Some(name) = &*replaced {
             self.why_unknown = Some(format!(
                 "the controller generates other clusters for the rule than {name}"
@@ -156,7 +161,12 @@ impl PresenceCheck<'_, '_> {
 }
 
 /// What a proxy lacks of `generated`. A cluster isn't listed if the proxy has another one of the same rule.
-fn missing_at_proxy(context: &ExplainContext<'_>, admin: &AdminFacts, generated: &GeneratedResources) -> Vec<String> {
+fn missing_at_proxy(
+    context: &ExplainContext<'_>,
+    id: &ProxyId,
+    admin: &AdminFacts,
+    generated: &GeneratedResources,
+) -> Vec<String> {
     let GeneratedResources {
         listeners,
         routes,
@@ -180,7 +190,7 @@ fn missing_at_proxy(context: &ExplainContext<'_>, admin: &AdminFacts, generated:
         }
     }
     for name in clusters {
-        if !admin.has_cluster(name) && !has_cluster_of_same_rule(context, admin, name) {
+        if !admin.has_cluster(name) && !has_cluster_of_same_rule(context, id, admin, name) {
             missing.push(format!("cluster {name}"));
         }
     }
@@ -188,15 +198,15 @@ fn missing_at_proxy(context: &ExplainContext<'_>, admin: &AdminFacts, generated:
 }
 
 /// Whether the proxy may serve the rule of `cluster` with another cluster: one of that rule, or a shared one.
-fn has_cluster_of_same_rule(context: &ExplainContext<'_>, admin: &AdminFacts, cluster: &str) -> bool {
-    let rules: Rc<BTreeSet<String>> = context.memo.get(&address_of(admin), || {
+fn has_cluster_of_same_rule(context: &ExplainContext<'_>, id: &ProxyId, admin: &AdminFacts, cluster: &str) -> bool {
+    let rules: Rc<BTreeSet<String>> = context.indexes.rules_at_proxy.get(id, || {
         admin
             .endpoints
             .keys()
             .map(|other| RuleId::prefix(other).to_owned())
             .collect()
     });
-    let has_shared_cluster = context.memo.get(&address_of(admin), || {
+    let has_shared_cluster = context.indexes.proxy_has_shared_cluster.get(id, || {
         admin.endpoints.keys().any(|other| BackendCluster::is_name(other))
     });
     let may_share = RuleId::route(cluster).is_some_and(|route| route.kind.is_http());

@@ -18,9 +18,9 @@ use envoy_types::pb::google::protobuf::Any;
 use envoy_types::pb::xds::r#type::matcher::v3::matcher::MatcherType;
 use envoy_types::pb::xds::r#type::matcher::v3::matcher::on_match::OnMatch;
 use gateway_translate::decision::ListenerDecision;
+use gateway_xds::PlainName;
 use gateway_xds::table::route_configuration::hosts;
 use gateway_xds::table::{ResourceType, XdsResources};
-use gateway_xds::without_hashes;
 use prost::Message as _;
 use rustc_hash::FxHashMap;
 
@@ -102,7 +102,7 @@ impl XdsIndex {
         // With `XDSNameSchemeV2`, only the route configuration is named after the listener, or after its port.
         let of_port = format!("http-{}", listener.port);
         let has_own_configuration = |place: &&RoutePlace| {
-            let name = without_hashes(&place.configuration);
+            let name = PlainName::of(&place.configuration).as_str();
             name == &*listener.ir_name || name == of_port
         };
         let own = places.iter().find(has_own_host);

@@ -50,7 +50,7 @@ use self::usage::Usage;
 use self::visibility::VisibleObjects;
 use crate::direct::reading::{ClusterRead, ObjectId};
 use crate::foreign::owners::OtherControllers;
-use crate::indexes::memo::Memo;
+use crate::indexes::of_context::ContextIndexes;
 
 /// The inputs that answers are built from.
 pub struct ExplainContext<'a> {
@@ -63,7 +63,7 @@ pub struct ExplainContext<'a> {
     /// What the traces of several requests share. Filled lazily.
     pub traces: TraceCache,
     /// The resource index of each fleet, by IR key. Filled lazily.
-    indexes: RefCell<BTreeMap<Arc<str>, Rc<XdsIndex>>>,
+    xds_indexes: RefCell<BTreeMap<Arc<str>, Rc<XdsIndex>>>,
     /// The usage of objects, by kind. Filled lazily.
     usages: RefCell<BTreeMap<ObjectKind, Rc<BTreeMap<ObjectKey, Usage>>>>,
     /// The shared clusters of each fleet that has any, by IR key. Computed on first use.
@@ -72,7 +72,7 @@ pub struct ExplainContext<'a> {
     extension_uses: OnceCell<ExtensionUseIndex>,
     /// The problems about traffic. Computed on first use.
     pub(crate) symptoms: OnceCell<traffic::RuleProblems>,
-    /// The same as findings. Computed on first use.
+    /// The problems about traffic as findings, for the facade. Computed on first use.
     pub(crate) reported_symptoms: OnceCell<traffic::RuleFindings>,
     /// The traffic of listeners. Computed on first use.
     pub(crate) listener_traffic: OnceCell<Vec<traffic::ListenerTraffic>>,
@@ -83,7 +83,7 @@ pub struct ExplainContext<'a> {
     /// The problems of each policy that depend on the rules it applies to. Computed on first use.
     pub(crate) policy_problems: OnceCell<BTreeMap<ReportedObject, Vec<Problem>>>,
     /// The indexes and partial answers that many objects share. Filled on first use.
-    pub(crate) memo: Memo,
+    pub(crate) indexes: ContextIndexes,
     /// By proxy: what blocks its start, and the fix. Filled on first use.
     pub(crate) blocked_starts: RefCell<BTreeMap<String, (String, &'static str)>>,
     /// The manifest of the Route that was checked last. The checks of its matches follow each other.
@@ -113,7 +113,7 @@ impl<'a> ExplainContext<'a> {
             sources,
             live,
             traces: TraceCache::new(),
-            indexes: RefCell::new(BTreeMap::new()),
+            xds_indexes: RefCell::new(BTreeMap::new()),
             usages: RefCell::new(BTreeMap::new()),
             shared_clusters: OnceCell::new(),
             extension_uses: OnceCell::new(),
@@ -123,7 +123,7 @@ impl<'a> ExplainContext<'a> {
             policy_services: OnceCell::new(),
             events_by_route: OnceCell::new(),
             policy_problems: OnceCell::new(),
-            memo: Memo::new(),
+            indexes: ContextIndexes::new(),
             blocked_starts: RefCell::new(BTreeMap::new()),
             last_manifest: RefCell::new(None),
             proxies_without_slots: Vec::new(),
@@ -150,7 +150,7 @@ impl<'a> ExplainContext<'a> {
     #[doc(hidden)]
     #[must_use]
     pub fn with_stand_ins(mut self, stand_ins: &[AnyObject]) -> Self {
-        self.memo = Memo::new();
+        self.indexes = ContextIndexes::new();
         for object in stand_ins {
             if let AnyObject::Gateway(gateway) = object {
                 self.assumed.insert((ObjectKind::Gateway, gateway.key()));
@@ -209,7 +209,7 @@ impl<'a> ExplainContext<'a> {
     pub fn with_visibility(self, visible: VisibleObjects) -> Self {
         Self {
             visible,
-            memo: Memo::new(),
+            indexes: ContextIndexes::new(),
             ..self
         }
     }
@@ -370,7 +370,7 @@ impl<'a> ExplainContext<'a> {
 
     /// The names of the first certificate in the Secret `key`; `None` if it can't be read.
     pub(crate) fn certificate_names(&self, key: &ObjectKey) -> Rc<Option<Vec<String>>> {
-        self.memo.get(key, || {
+        self.indexes.secret_certificate_names.get(key, || {
             let chain = self.outcome.resources.secrets().get(key)?.value("tls.crt")?;
             Some(in_pem(chain).into_iter().next()?.names)
         })
@@ -505,11 +505,13 @@ impl<'a> ExplainContext<'a> {
 
     /// The resource index of a fleet.
     pub(crate) fn index(&self, ir_key: &Arc<str>) -> Rc<XdsIndex> {
-        if let Some(known) = self.indexes.borrow().get(ir_key) {
+        if let Some(known) = self.xds_indexes.borrow().get(ir_key) {
             return Rc::clone(known);
         }
         let index = Rc::new(self.table(ir_key).map(XdsIndex::new).unwrap_or_default());
-        self.indexes.borrow_mut().insert(Arc::clone(ir_key), Rc::clone(&index));
+        self.xds_indexes
+            .borrow_mut()
+            .insert(Arc::clone(ir_key), Rc::clone(&index));
         index
     }
 }

@@ -14,30 +14,12 @@ use gateway_translate::decision::{
     Layer4Route, ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment,
 };
 use gateway_translate::routes::rules::rule_of;
+use gateway_xds::PlainName;
 use gateway_xds::table::ResourceType;
-use gateway_xds::without_hashes;
 
 use super::ExplainContext;
 use super::index::XdsIndex;
-
-/// The names of the Envoy resources generated from an object in one fleet.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct GeneratedResources {
-    /// Envoy listeners.
-    pub listeners: BTreeSet<String>,
-    /// Route configurations: one for each IR listener, or one for several on one port.
-    pub route_configurations: BTreeSet<String>,
-    /// Clusters; IR destinations go by the same names.
-    pub clusters: BTreeSet<String>,
-    /// Virtual hosts; named only for Routes.
-    pub virtual_hosts: BTreeSet<String>,
-    /// Envoy's routes; named only for Routes.
-    pub routes: BTreeSet<String>,
-    /// Whether the rate limit service counts requests for it.
-    pub counted: bool,
-    /// The index of the one rule that they are for, if a cluster's name doesn't show it.
-    pub rule: Option<usize>,
-}
+pub use crate::indexes::generated::GeneratedResources;
 
 /// The Envoy resources generated from an object, by the fleet's IR key.
 pub type Provenance = BTreeMap<Arc<str>, GeneratedResources>;
@@ -207,7 +189,7 @@ impl GeneratedResources {
     pub(crate) fn contains(&self, kind: ResourceType, name: &str) -> bool {
         match kind {
             ResourceType::Listener => self.listeners.contains(name),
-            ResourceType::Route => with_any_hash(&self.route_configurations, without_hashes(name))
+            ResourceType::Route => with_any_hash(&self.route_configurations, PlainName::of(name))
                 .next()
                 .is_some(),
             ResourceType::Cluster | ResourceType::Endpoints => self.clusters.contains(name),
@@ -216,12 +198,12 @@ impl GeneratedResources {
     }
 }
 
-/// Those of `names` that are `plain`, with or without hashes.
-pub(crate) fn with_any_hash<'n>(names: &'n BTreeSet<String>, plain: &'n str) -> impl Iterator<Item = &'n String> {
+/// The `names` whose plain name is `plain`.
+pub(crate) fn with_any_hash<'n>(names: &'n BTreeSet<String>, plain: PlainName<'n>) -> impl Iterator<Item = &'n String> {
     names
-        .range::<str, _>((Bound::Included(plain), Bound::Unbounded))
-        .take_while(move |name| name.starts_with(plain))
-        .filter(move |name| without_hashes(name) == plain)
+        .range::<str, _>((Bound::Included(plain.as_str()), Bound::Unbounded))
+        .take_while(move |name| name.starts_with(plain.as_str()))
+        .filter(move |name| PlainName::of(name) == plain)
 }
 
 /// The destinations of an IR route: its own, and those of its mirrors and ExternalAuth filters.
@@ -303,7 +285,7 @@ pub(crate) fn for_report(provenance: &Provenance) -> Vec<GeneratedNames> {
             listeners: listeners.iter().cloned().collect(),
             route_configurations: route_configurations
                 .iter()
-                .map(|name| without_hashes(name).to_owned())
+                .map(|name| PlainName::of(name).as_str().to_owned())
                 .collect(),
             virtual_hosts: virtual_hosts.iter().cloned().collect(),
             clusters: clusters.iter().cloned().collect(),

@@ -177,7 +177,7 @@ fn add_dependency_faults(context: &ExplainContext<'_>, kind: &str, key: &ObjectK
 
 /// The policies in files with faults that are attached to one of `objects`.
 fn faulty_policies_on(context: &ExplainContext<'_>, objects: &[&KindAndKey]) -> BTreeSet<KindAndKey> {
-    let by_target = context.memo.once(|| {
+    let by_target = context.indexes.faulty_policies.once(|| {
         policies_by_named_target(context, |policy| {
             !context
                 .faults_about(policy.id.kind.names().kind, &policy.id.key)

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use gateway_evidence::incidents::TrafficSymptom;
 use gateway_findings::distribution::Distribution;
 use gateway_findings::problem::Problem;
-use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::released;
+use gateway_findings::report::ReportedObject;
 use gateway_translate::engine::assembly::RouteId;
 
 /// The problems of each Route.
@@ -102,7 +103,7 @@ pub struct RuleFinding {
     /// Whether nearly all requests to the rule fail.
     pub stops_rule: bool,
     /// What is wrong, and how to fix it.
-    pub finding: Finding,
+    pub finding: released::Finding,
 }
 
 impl From<RuleProblem> for RuleFinding {

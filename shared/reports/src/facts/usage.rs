@@ -17,7 +17,7 @@ use gateway_resources::references::referenced_by_object;
 use gateway_xds::table::{ResourceType, XdsResources};
 
 use super::localities::localities;
-use crate::indexes::memo::Memo;
+use crate::indexes::index::Index;
 
 /// Objects that refer to another one.
 pub type Users = BTreeSet<(ObjectKind, ObjectKey)>;
@@ -43,7 +43,7 @@ pub(super) fn for_kind<'t>(
 ) -> BTreeMap<ObjectKey, Usage> {
     let mut usages: BTreeMap<ObjectKey, Usage> = BTreeMap::new();
     if kind == ObjectKind::ReferenceGrant {
-        let referrers = Memo::new();
+        let referrers = Index::new();
         for grant in resources.reference_grants().iter() {
             usages.entry(grant.key()).or_default().users = permitted_referrers(grant, resources, &referrers);
         }
@@ -123,8 +123,8 @@ fn endpoint_owner(object: ReportedObject, used_kind: ObjectKind, resources: &Res
     (object.kind, key)
 }
 
-/// The objects with a reference that `grant` permits. `memo` keeps the references for the next grants.
-fn permitted_referrers(grant: &ReferenceGrant, resources: &Resources, memo: &Memo) -> Users {
+/// The objects with a reference that `grant` permits. `known` keeps the references for the next grants.
+fn permitted_referrers(grant: &ReferenceGrant, resources: &Resources, known: &Index<[String; 4], Referrers>) -> Users {
     let namespace = grant.key().namespace;
     let mut users = Users::new();
     for from in &grant.spec.from {
@@ -133,7 +133,7 @@ fn permitted_referrers(grant: &ReferenceGrant, resources: &Resources, memo: &Mem
         }
         for to in &grant.spec.to {
             let id = [&from.kind, &from.namespace, &to.group, &to.kind].map(ToString::to_string);
-            let referrers = memo.get(&id, || Referrers::new(resources, &from.kind, &from.namespace, to));
+            let referrers = known.get(&id, || Referrers::new(resources, &from.kind, &from.namespace, to));
             users.extend(referrers.with_selector.iter().cloned());
             let covered = (Arc::clone(&namespace), to.name.as_deref().map(Arc::from));
             users.extend(referrers.by_referent.get(&covered).into_iter().flatten().cloned());

@@ -173,7 +173,8 @@ fn add_data_behind(
     let mut named = direct_references(context, kind.names().kind, &key);
     if [BACKEND_INVALID, POLICY_UNFIT].contains(&problem.code) {
         let by_backend = context
-            .memo
+            .indexes
+            .backend_tls_policies
             .once(|| policies_by_named_target(context, |policy| policy.id.kind == RawKind::BackendTlsPolicy));
         for (policy_kind, policy) in by_backend
             .get(&(kind.names().kind.to_owned(), key))

@@ -98,7 +98,7 @@ fn needs_backend_api(context: &ExplainContext<'_>, problem: &Problem) -> bool {
 
 /// Whether a Secret refers to an SDS server. Only the Secrets that some object refers to are read.
 fn has_sds_secret(context: &ExplainContext<'_>) -> bool {
-    *context.memo.once(|| {
+    *context.indexes.has_sds_secret.once(|| {
         let mut secrets = context.outcome.resources.secrets().iter();
         secrets.any(|secret| secret.r#type.as_deref() == Some(SDS_SECRET_TYPE))
     })

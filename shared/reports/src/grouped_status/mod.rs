@@ -128,7 +128,7 @@ impl GroupedStatus {
             if let Some(found) = impact.other_problem
                 && !has_shared_culprit(&causes, row, found.culprit())
             {
-                row.why = format!("{}; also, {}", row.why, found.problem.cause);
+                row.add_cause(found.problem.stated_as(&found.problem.cause));
                 with_own_cause.insert((row.object.clone(), row.parent.clone()));
             }
         }
@@ -155,7 +155,7 @@ impl GroupedStatus {
         self.failures.get(&routing_key(row)).copied()
     }
 
-    /// The same for several `rows`. The rows of a Route at two listeners have the same requests, so it counts once.
+    /// The failed requests of several `rows`. The rows of a Route at two listeners have the same requests, so it counts once.
     fn failed_requests_in(&self, rows: &[&StatusRow]) -> Option<FailedRequests> {
         let mut by_object = BTreeMap::new();
         for &row in rows {
@@ -397,6 +397,8 @@ impl<'r> CauseGroup<'r> {
             layer: self.worst.layer,
             why: format!("{}; {effect}: {names}", self.cause.why),
             code: Some(self.cause.id.code.clone()),
+            causes: Vec::new(),
+            more_errors: None,
         }
     }
 }

@@ -9,6 +9,7 @@ use gateway_findings::distribution::Stage;
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{LayerName, ReportedObject};
 use gateway_findings::words;
+use gateway_findings::words::quotes;
 use gateway_translate::decision::ParentOutcome;
 use gateway_translate::engine::assembly::RouteId;
 use serde::{Deserialize, Serialize};
@@ -101,7 +102,7 @@ fn of_route<'p>(context: &'p ExplainContext<'_>, id: &RouteId, row: &StatusRow) 
     let mut other_problem = None;
     if let Some(found) = worst {
         let is_effect_of_row = is_misconfigured && found.problem.code == ENVOY_ERROR;
-        if !is_effect_of_row && !row.why.contains(&found.problem.cause) {
+        if !is_effect_of_row && !quotes(&row.why, &found.problem.cause) {
             other_problem = Some(found);
         }
     }

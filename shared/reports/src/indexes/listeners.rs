@@ -1,12 +1,11 @@
 //! Finds Gateways, fleets and listeners by name, parent or port.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::listener::tcp::TcpListener;
 use gateway_ir::listener::udp::UdpListener;
@@ -16,19 +15,8 @@ use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_translate::parent::Parent;
 use rustc_hash::FxHashMap;
 
-use super::memo::address_of;
+use super::values::GatewayListeners;
 use crate::facts::ExplainContext;
-
-/// The positions of the listeners of one Gateway, including those of its ListenerSets.
-#[derive(Default)]
-struct GatewayListeners {
-    by_ir_name: FxHashMap<Arc<str>, usize>,
-    by_parent: FxHashMap<Parent, Range<usize>>,
-    by_port: BTreeMap<i32, Vec<usize>>,
-    /// By the name in `spec.listeners`: the first listener on each port.
-    by_name: FxHashMap<String, BTreeMap<i32, usize>>,
-    sets: BTreeSet<ObjectKey>,
-}
 
 impl GatewayListeners {
     fn new(gateway: &GatewayContext) -> Self {
@@ -70,7 +58,9 @@ impl<'a> ExplainContext<'a> {
     }
 
     fn gateway_listeners(&self, gateway: &GatewayContext) -> Rc<GatewayListeners> {
-        self.memo.get(&address_of(gateway), || GatewayListeners::new(gateway))
+        self.indexes
+            .gateway_listeners
+            .get(&gateway.gateway.key(), || GatewayListeners::new(gateway))
     }
 
     /// The listener of `gateway` with this name in the IR.
@@ -135,7 +125,7 @@ impl<'a> ExplainContext<'a> {
         ir_name: &str,
     ) -> Option<(&'a GatewayContext, &'a ListenerContext)> {
         let gateways = &self.outcome.translation.fleets.get(ir_key)?.gateways;
-        let owners = self.memo.get(ir_key, || {
+        let owners = self.indexes.listener_gateways.get(ir_key, || {
             let mut owners: FxHashMap<Arc<str>, usize> = FxHashMap::default();
             for (position, gateway) in gateways.iter().enumerate() {
                 for listener in &gateway.listeners {
@@ -159,7 +149,11 @@ impl<'a> ExplainContext<'a> {
             .http
             .iter()
             .map(|listener| listener.core.name.as_str());
-        self.memo.get(ir_key, || positions(names)).get(name).copied()
+        self.indexes
+            .http_listeners
+            .get(ir_key, || positions(names))
+            .get(name)
+            .copied()
     }
 
     /// The HTTP listener `name` in the IR of the fleet `ir_key`.
@@ -171,7 +165,7 @@ impl<'a> ExplainContext<'a> {
     pub(crate) fn tcp_listener(&self, ir_key: &str, name: &str) -> Option<&'a TcpListener> {
         let listeners = &self.ir_of(ir_key)?.tcp;
         let names = listeners.iter().map(|listener| listener.core.name.as_str());
-        let by_name = self.memo.get(ir_key, || positions(names));
+        let by_name = self.indexes.tcp_listeners.get(ir_key, || positions(names));
         listeners.get(*by_name.get(name)?)
     }
 
@@ -179,7 +173,7 @@ impl<'a> ExplainContext<'a> {
     pub(crate) fn udp_listener(&self, ir_key: &str, name: &str) -> Option<&'a UdpListener> {
         let listeners = &self.ir_of(ir_key)?.udp;
         let names = listeners.iter().map(|listener| listener.core.name.as_str());
-        let by_name = self.memo.get(ir_key, || positions(names));
+        let by_name = self.indexes.udp_listeners.get(ir_key, || positions(names));
         listeners.get(*by_name.get(name)?)
     }
 
@@ -193,7 +187,7 @@ impl<'a> ExplainContext<'a> {
 
     /// The IR keys of the fleets of the GatewayClass `name`, in order.
     pub(crate) fn fleets_of_class(&self, name: &str) -> Vec<Arc<str>> {
-        let by_class = self.memo.once(|| {
+        let by_class = self.indexes.fleets_by_class.once(|| {
             let mut by_class: BTreeMap<Arc<str>, Vec<Arc<str>>> = BTreeMap::new();
             for fleet in self.outcome.translation.fleets.values() {
                 let ir_keys = by_class.entry(Arc::clone(&fleet.class)).or_default();
@@ -206,6 +200,9 @@ impl<'a> ExplainContext<'a> {
 
     /// The Envoy version of the fleet `ir_key`. It depends on all of its Gateways.
     pub(crate) fn envoy_version(&self, ir_key: &str) -> EnvoyVersion {
-        *self.memo.get(ir_key, || self.outcome.envoy_version(ir_key))
+        *self
+            .indexes
+            .envoy_versions
+            .get(ir_key, || self.outcome.envoy_version(ir_key))
     }
 }

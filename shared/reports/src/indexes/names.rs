@@ -8,12 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::fix::{Fix, candidates};
 
-use super::memo::Memo;
-use crate::facts::ExplainContext;
+use super::index::{Index, Single};
+use super::values::NearGateways;
 
 /// Among this many objects, every search is exact.
 const FEW_OBJECTS: usize = 64;
@@ -28,8 +27,11 @@ const NEIGHBORS: usize = 10;
 pub(crate) struct NameIndex {
     keys: Vec<ObjectKey>,
     exact_searches: Cell<usize>,
-    /// The results of searches, and the sorted lists.
-    pub(crate) memo: Memo,
+    by_name: Single<BTreeMap<Arc<str>, Vec<ObjectKey>>>,
+    sorted_lists: Single<[Vec<(String, usize)>; 4]>,
+    /// The results of the searches for a missing object, and for a missing Gateway in any namespace.
+    similar_names: Index<ObjectKey, SimilarNames>,
+    pub(crate) near_gateways: Index<ObjectKey, NearGateways>,
 }
 
 /// The objects that one search compares, in the order of the index.
@@ -66,7 +68,10 @@ impl NameIndex {
         Self {
             keys,
             exact_searches: Cell::new(0),
-            memo: Memo::new(),
+            by_name: Index::new(),
+            sorted_lists: Index::new(),
+            similar_names: Index::new(),
+            near_gateways: Index::new(),
         }
     }
 
@@ -77,7 +82,7 @@ impl NameIndex {
 
     /// The first two objects that have `name`, in any namespace.
     pub(crate) fn first_namesakes(&self, name: &str) -> Vec<ObjectKey> {
-        let by_name = self.memo.once(|| {
+        let by_name = self.by_name.once(|| {
             let mut by_name: BTreeMap<Arc<str>, Vec<ObjectKey>> = BTreeMap::new();
             for key in &self.keys {
                 by_name.entry(Arc::clone(&key.name)).or_default().push(key.clone());
@@ -87,7 +92,7 @@ impl NameIndex {
         by_name.get(name).into_iter().flatten().take(2).cloned().collect()
     }
 
-    /// The objects to compare with `missing`. Each call counts as a search, so the caller keeps its result in `memo`.
+    /// The objects to compare with `missing`. Each call counts as a search, so the caller keeps its result.
     pub(crate) fn shortlist(&self, missing: &ObjectKey) -> Shortlist {
         if self.keys.len() <= FEW_OBJECTS || self.exact_searches.get() < EXACT_SEARCHES {
             self.exact_searches.set(self.exact_searches.get() + 1);
@@ -97,7 +102,7 @@ impl NameIndex {
             };
         }
 
-        let lists = self.memo.once(|| self.sorted_lists());
+        let lists = self.sorted_lists.once(|| self.sorted_lists());
         let mut positions = BTreeSet::new();
         for (list, text) in lists.iter().zip(sort_texts(missing)) {
             let place = list.partition_point(|(other, _)| *other < text);
@@ -127,7 +132,7 @@ impl NameIndex {
 
     /// The names in the namespace of `missing` that are similar to its name.
     pub(crate) fn similar(&self, missing: &ObjectKey) -> Rc<SimilarNames> {
-        self.memo.get(missing, || {
+        self.similar_names.get(missing, || {
             let Shortlist { keys, is_complete } = self.shortlist(missing);
             let in_namespace = keys.iter().filter(|key| key.namespace == missing.namespace);
             let names = candidates::similar_names(&missing.name, in_namespace.map(|key| &*key.name));
@@ -161,20 +166,6 @@ impl SimilarNames {
         } else {
             fixes.into_iter().map(Fix::by_hand).collect()
         }
-    }
-}
-
-impl ExplainContext<'_> {
-    /// The names that suggestions may give for the `missing` object of `kind`, from its namespace.
-    pub(crate) fn similar_names(&self, kind: &str, missing: &ObjectKey) -> Rc<SimilarNames> {
-        let index = self.memo.get(&(kind.to_owned(), Arc::clone(&missing.namespace)), || {
-            let Some(known) = ObjectKind::named(kind) else {
-                return NameIndex::new(Vec::new());
-            };
-            let keys = self.outcome.resources.keys_in(kind, &missing.namespace);
-            NameIndex::new(self.visible(known.names().plural, keys.into_iter()))
-        });
-        index.similar(missing)
     }
 }
 

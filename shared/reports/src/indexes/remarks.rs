@@ -6,9 +6,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_resources::decode::ManifestFinding as Remark;
 
 use crate::facts::ExplainContext;
-
-/// The positions of remarks, by the kind and key for which [`Remark::is_about`] holds.
-struct RemarkIndex(BTreeMap<(String, ObjectKey), Vec<usize>>);
+use crate::indexes::values::RemarkIndex;
 
 impl RemarkIndex {
     fn new(remarks: &[Remark]) -> Self {
@@ -34,12 +32,18 @@ impl<'a> ExplainContext<'a> {
     /// The faults in files that are about one object.
     pub(crate) fn faults_about(&self, kind: &str, key: &ObjectKey) -> Vec<&'a Remark> {
         let faults = &self.sources.faults;
-        self.memo.once(|| RemarkIndex::new(faults)).find(faults, kind, key)
+        self.indexes
+            .file_faults
+            .once(|| RemarkIndex::new(faults))
+            .find(faults, kind, key)
     }
 
     /// The warnings in files that are about one object.
     pub(crate) fn warnings_about(&self, kind: &str, key: &ObjectKey) -> Vec<&'a Remark> {
         let warnings = &self.sources.warnings;
-        self.memo.once(|| RemarkIndex::new(warnings)).find(warnings, kind, key)
+        self.indexes
+            .file_warnings
+            .once(|| RemarkIndex::new(warnings))
+            .find(warnings, kind, key)
     }
 }

@@ -2,7 +2,6 @@
 //! policies on a port. They get one set, which keeps what the layers find out about it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Deref;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -18,38 +17,12 @@ use gateway_translate::parent::{Parent, ParentKind};
 use gateway_translate::status::places::PolicyAncestors;
 use gateway_translate::status::policies::deciding_fleets;
 use gateway_xds::table::{ResourceType, XdsResources};
-use gateway_xds::{EMPTY_CLUSTER, LOG_CLUSTER, rate_limit_service};
+use gateway_xds::{EMPTY_CLUSTER, LOG_CLUSTER, PlainName, rate_limit_service};
 
-use super::memo::Memo;
+use super::generated::ResourceSet;
 use crate::facts::ExplainContext;
 use crate::facts::provenance::{self, GeneratedResources, Provenance, configures_global_rate_limit, with_any_hash};
-
-/// Resources of one fleet.
-pub(crate) struct ResourceSet {
-    resources: GeneratedResources,
-    /// Whether they are those of a fleet or a port, and not of one Route or backend.
-    pub(crate) is_common: bool,
-    /// What is the same for all objects with these resources.
-    pub(crate) memo: Memo,
-}
-
-impl ResourceSet {
-    const fn common(resources: GeneratedResources) -> Self {
-        Self {
-            resources,
-            is_common: true,
-            memo: Memo::new(),
-        }
-    }
-}
-
-impl Deref for ResourceSet {
-    type Target = GeneratedResources;
-
-    fn deref(&self) -> &GeneratedResources {
-        &self.resources
-    }
-}
+use crate::indexes::values::AffectedListeners;
 
 /// The resources of an object, by the fleet's IR key.
 pub(crate) type ResourceSets = BTreeMap<Arc<str>, Rc<ResourceSet>>;
@@ -58,12 +31,7 @@ pub(crate) type ResourceSets = BTreeMap<Arc<str>, Rc<ResourceSet>>;
 pub(crate) fn own(provenance: Provenance) -> ResourceSets {
     let mut sets = ResourceSets::new();
     for (ir_key, resources) in provenance {
-        let set = ResourceSet {
-            resources,
-            is_common: false,
-            memo: Memo::new(),
-        };
-        sets.insert(ir_key, Rc::new(set));
+        sets.insert(ir_key, Rc::new(ResourceSet::own(resources)));
     }
     sets
 }
@@ -73,7 +41,8 @@ pub(crate) fn of_fleets(context: &ExplainContext<'_>, fleets: &[Arc<str>]) -> Re
     let mut sets = ResourceSets::new();
     for ir_key in fleets {
         let set = context
-            .memo
+            .indexes
+            .fleet_resources
             .get(ir_key, || ResourceSet::common(whole_snapshot(context, ir_key)));
         sets.insert(Arc::clone(ir_key), set);
     }
@@ -92,7 +61,7 @@ pub(crate) fn of_parent(context: &ExplainContext<'_>, gateway: &GatewayContext, 
         ParentKind::ListenerSet => context.listeners_of(gateway, parent),
     };
 
-    let by_parent = context.memo.once(|| resources_by_parent(context));
+    let by_parent = context.indexes.parent_resources.once(|| resources_by_parent(context));
     let mut generated = by_parent.get(parent).cloned().unwrap_or_default();
     for listener in listeners.iter().filter(|listener| listener.ready) {
         for on_port in of_listener(context, gateway, listener).values() {
@@ -174,12 +143,15 @@ pub(crate) fn listeners_and_routes_of<'k>(
 }
 
 fn on_all_ports(context: &ExplainContext<'_>, ir_key: &Arc<str>, counted: bool) -> Rc<ResourceSet> {
-    context.memo.get(&(Arc::clone(ir_key), counted), || {
-        ResourceSet::common(GeneratedResources {
-            counted,
-            ..listeners_and_routes(context, ir_key)
+    context
+        .indexes
+        .listener_resources
+        .get(&(Arc::clone(ir_key), counted), || {
+            ResourceSet::common(GeneratedResources {
+                counted,
+                ..listeners_and_routes(context, ir_key)
+            })
         })
-    })
 }
 
 fn listeners_and_routes(context: &ExplainContext<'_>, ir_key: &str) -> GeneratedResources {
@@ -229,17 +201,6 @@ pub(crate) fn of_listener(
     ResourceSets::from([(Arc::clone(&gateway.ir_key), set)])
 }
 
-/// The listeners of one fleet that a policy affects.
-#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct AffectedListeners {
-    /// Every listener, for example because the policy targets a GatewayClass.
-    is_all: bool,
-    /// The listeners of a Gateway on one port.
-    ports: BTreeSet<(ObjectKey, i32)>,
-    /// The listeners with these IR names.
-    names: BTreeSet<Arc<str>>,
-}
-
 /// The Envoy listeners and route configurations on the ports of the `affected` listeners.
 fn on_ports_of(
     context: &ExplainContext<'_>,
@@ -251,38 +212,41 @@ fn on_ports_of(
     if affected.is_all {
         return all;
     }
-    let set = context.memo.get(&(Arc::clone(ir_key), affected.clone(), counted), || {
-        let mut ir_names = affected.names;
-        for (key, port) in &affected.ports {
-            if let Some(gateway) = context.gateway(key) {
-                let on_port = context.listeners_on_port(gateway, *port);
-                ir_names.extend(on_port.map(|listener| Arc::clone(&listener.ir_name)));
+    let set = context
+        .indexes
+        .affected_resources
+        .get(&(Arc::clone(ir_key), affected.clone(), counted), || {
+            let mut ir_names = affected.names;
+            for (key, port) in &affected.ports {
+                if let Some(gateway) = context.gateway(key) {
+                    let on_port = context.listeners_on_port(gateway, *port);
+                    ir_names.extend(on_port.map(|listener| Arc::clone(&listener.ir_name)));
+                }
             }
-        }
 
-        // Names in the V2 naming scheme don't identify the listener, so all of those are kept.
-        let listeners = named_after(&all.listeners, &ir_names);
-        let route_configurations = named_after(&all.route_configurations, &ir_names);
-        if listeners.is_none() && route_configurations.is_none() {
-            return all;
-        }
-        Rc::new(ResourceSet::common(GeneratedResources {
-            listeners: listeners.unwrap_or_else(|| all.listeners.clone()),
-            route_configurations: route_configurations.unwrap_or_else(|| all.route_configurations.clone()),
-            counted,
-            ..GeneratedResources::default()
-        }))
-    });
+            // Names in the V2 naming scheme don't identify the listener, so all of those are kept.
+            let listeners = named_after(&all.listeners, &ir_names);
+            let route_configurations = named_after(&all.route_configurations, &ir_names);
+            if listeners.is_none() && route_configurations.is_none() {
+                return all;
+            }
+            Rc::new(ResourceSet::common(GeneratedResources {
+                listeners: listeners.unwrap_or_else(|| all.listeners.clone()),
+                route_configurations: route_configurations.unwrap_or_else(|| all.route_configurations.clone()),
+                counted,
+                ..GeneratedResources::default()
+            }))
+        });
     Rc::clone(&*set)
 }
 
-/// Those `resources` that are named after one of the listeners `ir_names`, as a port's are; `None` if there is none.
+/// The `resources` that are named after one of the listeners `ir_names`, as a port's are; `None` if there is none.
 fn named_after(resources: &BTreeSet<String>, ir_names: &BTreeSet<Arc<str>>) -> Option<BTreeSet<String>> {
     let mut found = BTreeSet::new();
     for name in ir_names {
         let for_http3 = format!("{name}-quic");
-        found.extend(with_any_hash(resources, name).cloned());
-        found.extend(with_any_hash(resources, &for_http3).cloned());
+        found.extend(with_any_hash(resources, PlainName::of(name)).cloned());
+        found.extend(with_any_hash(resources, PlainName::of(&for_http3)).cloned());
     }
     if found.is_empty() { None } else { Some(found) }
 }

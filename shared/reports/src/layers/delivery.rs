@@ -9,16 +9,17 @@ use gateway_findings::fix::Fix;
 use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::{self, age};
+use gateway_xds::PlainName;
 use gateway_xds::message::decode::may_mention;
 use gateway_xds::table::{ResourceType, XdsResources};
-use gateway_xds::without_hashes;
 
 use super::nack::{self, Culprit};
 use super::{processes, rollout};
 use crate::direct::presence;
 use crate::facts::ExplainContext;
-use crate::indexes::memo::address_of;
-use crate::indexes::resource_sets::{ResourceSet, ResourceSets};
+use crate::indexes::generated::ResourceSet;
+use crate::indexes::resource_sets::ResourceSets;
+use crate::indexes::values::ProxyId;
 use crate::root_cause::blame_fleet;
 use crate::starting;
 
@@ -101,7 +102,7 @@ impl<'p> DeliveryState<'p> {
 
         let nacks = rejections(context, ir_key, generated, &connected, subject);
         self.waiting
-            .extend(why_unacknowledged(context, &connected, &nacks, table, generated));
+            .extend(why_unacknowledged(context, ir_key, proxies, &nacks, table, generated));
         self.waiting.extend(why_unpublished(context, ir_key));
         self.waiting
             .extend(connected.iter().find_map(|proxy| still_replacing(proxy, generated)));
@@ -145,29 +146,38 @@ impl<'p> DeliveryState<'p> {
     }
 }
 
-/// Why some of the `connected` proxies haven't acknowledged the latest version; `None` if all have responded.
+/// Why some of the connected `proxies` haven't acknowledged the latest version; `None` if all have responded.
 fn why_unacknowledged(
     context: &ExplainContext<'_>,
-    connected: &[&ProxyFacts],
+    ir_key: &str,
+    proxies: &[ProxyFacts],
     nacks: &[Nack<'_>],
     table: &XdsResources,
     generated: &ResourceSet,
 ) -> Option<String> {
+    let connected: Vec<_> = proxies
+        .iter()
+        .enumerate()
+        .filter(|(_, proxy)| proxy.connected)
+        .collect();
     let mut late = Vec::new();
-    for proxy in connected {
+    for &(position, proxy) in &connected {
         // After a NACK there is no ACK to wait for.
         let has_rejected = nacks.iter().any(|nack| nack.node == proxy.node);
-        if !has_rejected && !has_acked_all(context, proxy, table, generated) {
-            late.push(*proxy);
+        let id = ProxyId::new(ir_key, position);
+        if !has_rejected && !has_acked_all(context, &id, proxy, table, generated) {
+            late.push((id, proxy));
         }
     }
     if late.is_empty() {
         return None;
     }
 
-    let mut deliveries = late.iter().flat_map(|proxy| &proxy.deliveries);
-    if let Some(reason) = deliveries.find_map(|delivery| why_pending(context, delivery, generated)) {
-        return Some(reason);
+    for (id, proxy) in &late {
+        let mut deliveries = proxy.deliveries.iter();
+        if let Some(reason) = deliveries.find_map(|delivery| why_pending(context, id, delivery, generated)) {
+            return Some(reason);
+        }
     }
 
     let total = words::proxies(connected.len());
@@ -248,18 +258,28 @@ fn no_proxy(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject
 }
 
 /// Why one of `generated` isn't sent yet.
-fn why_pending(context: &ExplainContext<'_>, delivery: &Delivery, generated: &ResourceSet) -> Option<String> {
+fn why_pending(
+    context: &ExplainContext<'_>,
+    id: &ProxyId,
+    delivery: &Delivery,
+    generated: &ResourceSet,
+) -> Option<String> {
     let kind = delivery.kind;
-    let PendingUpdate { name, because } = delivery.held.get(first_held(context, delivery, generated)?)?;
+    let PendingUpdate { name, because } = delivery.held.get(first_held(context, id, delivery, generated)?)?;
     Some(format!(
         "the {} {} is pending: {because}",
         kind.label(),
-        without_hashes(name)
+        PlainName::of(name)
     ))
 }
 
 /// The position of the first held update of `delivery` that is for one of `generated`.
-fn first_held(context: &ExplainContext<'_>, delivery: &Delivery, generated: &ResourceSet) -> Option<usize> {
+fn first_held(
+    context: &ExplainContext<'_>,
+    id: &ProxyId,
+    delivery: &Delivery,
+    generated: &ResourceSet,
+) -> Option<usize> {
     if delivery.held.is_empty() {
         return None;
     }
@@ -270,17 +290,18 @@ fn first_held(context: &ExplainContext<'_>, delivery: &Delivery, generated: &Res
         ResourceType::Secret | ResourceType::Runtime => return None,
     };
     let compared = |name: &str| match delivery.kind {
-        ResourceType::Route => without_hashes(name).to_owned(),
+        ResourceType::Route => PlainName::of(name).as_str().to_owned(),
         _ => name.to_owned(),
     };
-    let positions = context.memo.get(&address_of(delivery), || {
+    let key = (id.clone(), delivery.kind);
+    let positions = context.indexes.held_updates.get(&key, || {
         let mut positions: BTreeMap<String, usize> = BTreeMap::new();
         for (position, held) in delivery.held.iter().enumerate() {
             positions.entry(compared(&held.name)).or_insert(position);
         }
         positions
     });
-    *generated.memo.get(&address_of(delivery), || {
+    *generated.indexes.first_held_update.get(&key, || {
         own.iter()
             .filter_map(|name| positions.get(&compared(name)).copied())
             .min()
@@ -338,6 +359,7 @@ pub(super) fn has_other_version(proxy: &ProxyFacts, table: &XdsResources) -> boo
 /// Whether a proxy acknowledged the current version of every type that has resources.
 fn has_acked_all(
     context: &ExplainContext<'_>,
+    id: &ProxyId,
     proxy: &ProxyFacts,
     table: &XdsResources,
     generated: &ResourceSet,
@@ -345,12 +367,13 @@ fn has_acked_all(
     TYPES
         .into_iter()
         .filter(|kind| !table.of(*kind).is_empty())
-        .all(|kind| has_acked(context, proxy, kind, table, generated))
+        .all(|kind| has_acked(context, id, proxy, kind, table, generated))
 }
 
 /// Whether a proxy acknowledged the current version of the resources of `kind`.
 fn has_acked(
     context: &ExplainContext<'_>,
+    id: &ProxyId,
     proxy: &ProxyFacts,
     kind: ResourceType,
     table: &XdsResources,
@@ -368,7 +391,7 @@ fn has_acked(
     let is_rejecting = proxy.deliveries.iter().any(|other| other.rejected.is_some());
     let is_settled = is_rejecting || !proxy.unsettled.contains(&kind);
     let has_current_version = delivery.acked == Some(table.of(kind).version_info());
-    has_current_version && is_settled && why_pending(context, delivery, generated).is_none()
+    has_current_version && is_settled && why_pending(context, id, delivery, generated).is_none()
 }
 
 /// Whether the secret `name` is made from `subject`, or is used by a listener or cluster among `generated`.
@@ -391,12 +414,17 @@ fn uses_secret(
             ResourceType::Route => false,
             // A listener is large, and many Routes share it.
             ResourceType::Listener => *context
-                .memo
+                .indexes
+                .listener_uses_secret
                 .get(&[ir_key, resource_name, name].map(str::to_owned), search),
             _ => search(),
         }
     };
-    name == subject.key() || *generated.memo.get(name, || generated.resources().any(mentions_secret))
+    name == subject.key()
+        || *generated
+            .indexes
+            .uses_secret
+            .get(name, || generated.resources().any(mentions_secret))
 }
 
 /// A problem for each NACK that affects `generated`. It is an error if the object caused it, so that its last edit
@@ -453,9 +481,11 @@ fn relevant_errors(
     }
     if rejection.resources.is_empty() {
         // An error that names no resource may concern any.
-        let names = context.memo.get(&address_of(rejection), || {
-            resources_in_error(context, ir_key, kind, &rejection.error)
-        });
+        let key = (ir_key.to_owned(), kind, rejection.error.clone());
+        let names = context
+            .indexes
+            .resources_in_error
+            .get(&key, || resources_in_error(context, ir_key, kind, &rejection.error));
         if names.is_empty() || names.iter().any(|name| is_relevant(name)) {
             errors.push(rejection.error.clone());
         }
@@ -549,7 +579,10 @@ fn rejected_problem(
     }
 
     let search = || nack::culprit(context, ir_key, rejected.error);
-    let culprit = context.memo.get(&[ir_key, rejected.error].map(str::to_owned), search);
+    let culprit = context
+        .indexes
+        .culprits
+        .get(&[ir_key, rejected.error].map(str::to_owned), search);
     let problem = match Option::clone(&culprit) {
         // Envoy's message would name it too.
         Some(culprit) if culprit.object.namespace != subject.namespace && !context.may_name_object(&culprit.object) => {

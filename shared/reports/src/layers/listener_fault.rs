@@ -31,7 +31,8 @@ const IGNORED_LISTENERS: &str = "cert-manager.io/ignore-tls-listeners";
 pub(crate) fn fault_problems(context: &ExplainContext<'_>, gateway: &ObjectKey, ir_name: &str) -> Vec<Problem> {
     // Each Route of the listener reports them.
     context
-        .memo
+        .indexes
+        .listener_problems
         .get(ir_name, || listener_problems(context, gateway, ir_name))
         .to_vec()
 }
@@ -278,7 +279,7 @@ fn is_certificate_for(context: &ExplainContext<'_>, secret: &ObjectKey, hostname
 
 /// The hostnames that the Routes of `listener` serve there, and its own.
 fn hostnames_of(context: &ExplainContext<'_>, listener: &ListenerContext) -> BTreeSet<String> {
-    let by_listener = context.memo.once(|| {
+    let by_listener = context.indexes.route_hostnames.once(|| {
         let mut by_listener: BTreeMap<Arc<str>, BTreeSet<String>> = BTreeMap::new();
         for route in context.outcome.translation.routes.values() {
             for (decision, names, _) in route.parents.iter().flat_map(ParentDecision::attachments) {

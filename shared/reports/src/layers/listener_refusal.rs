@@ -11,6 +11,7 @@ use gateway_api::kubernetes::namespace::Namespace;
 use gateway_api::raw_object::{RawId, RawKind};
 use gateway_findings::catalogue;
 use gateway_findings::fix::{self, Fix, candidates, namespaces};
+use gateway_findings::link::HostnameMismatch;
 use gateway_findings::problem::{Problem, ProblemLookup, Referent};
 use gateway_findings::report::{Fact, ReportedObject};
 use gateway_findings::words::list;
@@ -64,7 +65,7 @@ struct AttachmentContext<'a> {
 enum Obstacle {
     /// It has the Route's protocol and hostname, and uses TLS.
     AllowedRoutes,
-    /// The same without TLS. Such a listener is often closed on purpose.
+    /// It has the Route's protocol and hostname, and doesn't use TLS. Such a listener is often closed on purpose.
     AllowedRoutesWithoutTls,
     Hostname,
     AllowedRoutesAndHostname,
@@ -214,7 +215,8 @@ impl<'a> AttachmentContext<'a> {
         // Of the other parents' listeners, only these can take one of the Route's hostnames.
         let claims = self
             .context
-            .memo
+            .indexes
+            .hostname_claims
             .get(&gateway.gateway.key(), || claims_by_hostname(gateway));
         let mut rivals = Vec::new();
         for key in hostnames::keys_of_closer_listeners(self.hostnames(), listener) {
@@ -421,7 +423,8 @@ impl<'a> AttachmentContext<'a> {
             .at("spec.hostnames")
             .fact("asked", wanted)
             .fixes(self.other_listeners());
-        (format!("listener {closer} takes precedence for its hostnames"), problem)
+        let summary = format!("listener {closer} takes precedence for its hostnames");
+        (summary, self.with_hostnames(problem, Vec::new()))
     }
 
     /// The summary and problem for when the listener at `index`, which is for `hostname`, has none of the Route's.
@@ -455,7 +458,7 @@ impl<'a> AttachmentContext<'a> {
         let Some(hostname) = hostname else {
             return (
                 "another listener takes precedence for all its hostnames".to_owned(),
-                problem,
+                self.with_hostnames(problem, Vec::new()),
             );
         };
 
@@ -463,7 +466,19 @@ impl<'a> AttachmentContext<'a> {
             .with("to accept every hostname")
             .by_hand();
         let problem = with_alternatives(problem, [self.move_hostnames_into(hostname)]).fix(accept_all);
+        let suggested = self
+            .hostnames()
+            .iter()
+            .map(|written| closest_hostname_within(written, hostname));
+        let problem = self.with_hostnames(problem, suggested.collect());
         (format!("no hostname in common with {hostname}"), problem)
+    }
+
+    /// `problem` with the Route's hostnames, and those that its fix has `suggested`.
+    fn with_hostnames(&self, mut problem: Problem, suggested: Vec<String>) -> Problem {
+        let route = self.hostnames().to_vec();
+        problem.hostnames = Some(Box::new(HostnameMismatch { route, suggested }));
+        problem
     }
 
     /// The fix that replaces each hostname of the Route with the closest one that `listener_hostname` matches.
@@ -817,7 +832,7 @@ fn restricting_policies(listener: &ListenerContext) -> Vec<&RawId> {
 }
 
 fn requires_client_certificate(context: &ExplainContext<'_>, listener: &ListenerContext) -> bool {
-    let names = context.memo.once(|| {
+    let names = context.indexes.client_certificate_listeners.once(|| {
         let mut names: BTreeSet<String> = BTreeSet::new();
         for ir_listener in context.outcome.translation.xds.values().flat_map(|xds| &xds.http) {
             if ir_listener
@@ -836,7 +851,7 @@ fn requires_client_certificate(context: &ExplainContext<'_>, listener: &Listener
 /// The protocols a listener can have.
 const PROTOCOLS: [&str; 5] = ["HTTP", "HTTPS", "TLS", "TCP", "UDP"];
 
-/// Those of [`PROTOCOLS`] that use TLS.
+/// The [`PROTOCOLS`] that use TLS.
 const ENCRYPTED_PROTOCOLS: [&str; 2] = ["HTTPS", "TLS"];
 
 /// HTTPS or TLS, if the unknown protocol `word` is a typo for it and no other protocol is nearer.
@@ -883,7 +898,7 @@ fn closest_hostname_within(name: &str, wide: &str) -> String {
 /// A port near `port` that isn't used by the proxy itself or by any Gateway's listener, since those would collide on
 /// one host. Prefers the familiar 8080 for 80 and 8443 for 443.
 pub(super) fn free_port(context: &ExplainContext<'_>, port: i32) -> Option<i32> {
-    let taken = context.memo.once(|| {
+    let taken = context.indexes.taken_ports.once(|| {
         let resources = &context.outcome.resources;
         let mut taken: BTreeSet<i32> = BTreeSet::new();
         for gateway in resources.gateways().iter() {

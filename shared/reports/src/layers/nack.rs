@@ -6,26 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use gateway_envoy_process::nack::taken_address;
 use gateway_envoy_process::nack_fields::{self, looks_user_defined};
 use gateway_evidence::live::KindAndKey;
-use gateway_findings::report::ReportedObject;
 use gateway_translate::decision::{ParentOutcome, RouteFragment};
 use serde_json::Value;
 
 use crate::facts::ExplainContext;
 use crate::indexes::resource_sets::fleets_of;
+pub use crate::indexes::values::Culprit;
 
 use crate::facts::sources::dependencies;
-
-/// The object that caused a rejection.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Culprit {
-    /// The object.
-    pub object: ReportedObject,
-    /// Its field, if that is known too.
-    pub path: Option<String>,
-    /// Whether this is the only possible cause: the error names the object, or contains a value that only this object
-    /// has.
-    pub proven: bool,
-}
 
 /// The object in the fleet that caused Envoy's `error`.
 pub fn culprit(context: &ExplainContext<'_>, ir_key: &str, error: &str) -> Option<Culprit> {

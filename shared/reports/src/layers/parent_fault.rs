@@ -33,6 +33,7 @@ use super::remedy::set_immutable;
 use crate::checks::extensions::envoy_proxy_with_field;
 use crate::facts::{ExplainContext, manifest_of, value_at};
 use crate::indexes::names::{NameIndex, Shortlist};
+use crate::indexes::values::NearGateways;
 
 /// The field of a Gateway that names its class.
 const CLASS_NAME: &str = "spec.gatewayClassName";
@@ -47,11 +48,14 @@ pub(super) fn attach_to_gateway_fixes(
     route: &ReportedObject,
     index: Option<usize>,
 ) -> Vec<Fix> {
-    let gateways = context.memo.get(&viewpoint(context, &route.namespace), || {
-        let mut known = known_parents(context, ParentKind::Gateway, &route.namespace);
-        known.retain(|key| context.gateway(key).is_some());
-        known
-    });
+    let gateways = context
+        .indexes
+        .known_gateways
+        .get(&viewpoint(context, &route.namespace), || {
+            let mut known = known_parents(context, ParentKind::Gateway, &route.namespace);
+            known.retain(|key| context.gateway(key).is_some());
+            known
+        });
     if gateways.is_empty() {
         let fix = if may_list_all_gateways(context) {
             "create a Gateway, and add it to `spec.parentRefs`"
@@ -103,7 +107,10 @@ fn known_parents(context: &ExplainContext<'_>, kind: ParentKind, namespace: &str
 /// The [`known_parents`], to search among.
 fn parent_names(context: &ExplainContext<'_>, kind: ParentKind, namespace: &str) -> Rc<NameIndex> {
     let index = || NameIndex::new(known_parents(context, kind, namespace));
-    context.memo.get(&(kind, viewpoint(context, namespace)), index)
+    context
+        .indexes
+        .parent_names
+        .get(&(kind, viewpoint(context, namespace)), index)
 }
 
 /// Whether the caller may list the Gateways of all namespaces.
@@ -233,18 +240,6 @@ struct MissingGateway<'a> {
     gateway: &'a ObjectKey,
 }
 
-/// The Gateways that the caller knows, compared with a missing one.
-struct NearGateways {
-    /// The nearest name first, and then the one in the same namespace.
-    nearest: Vec<ObjectKey>,
-    /// Those that have the same name, or a similar name in the same namespace.
-    likely: Vec<ObjectKey>,
-    /// Whether all Gateways were compared.
-    is_complete: bool,
-    /// How many Gateways the caller knows.
-    total: usize,
-}
-
 impl NearGateways {
     fn find(known: &NameIndex, missing: &ObjectKey) -> Self {
         let Shortlist { mut keys, is_complete } = known.shortlist(missing);
@@ -284,7 +279,7 @@ impl MissingGateway<'_> {
         }
 
         let known = parent_names(context, ParentKind::Gateway, &subject.namespace);
-        let gateways = known.memo.get(gateway, || NearGateways::find(&known, gateway));
+        let gateways = known.near_gateways.get(gateway, || NearGateways::find(&known, gateway));
         match gateways.likely.as_slice() {
             [only] if gateways.is_complete && only.name == gateway.name => self.with_namespace_hint(problem, only),
             [only] if gateways.is_complete && candidates::is_typo(&gateway.name, &only.name) => {
@@ -473,7 +468,10 @@ pub(super) fn allow_only(names: &[&str], set: impl Fn(Value) -> Fix) -> Fix {
 /// Why a Gateway's class isn't served: it belongs to another controller, doesn't exist, or is ours but not accepted.
 pub(crate) fn foreign_class(context: &ExplainContext<'_>, gateway: &ObjectKey, class: &str) -> (String, Problem) {
     let key = (gateway.clone(), class.to_owned());
-    let found = context.memo.get(&key, || unserved_class(context, gateway, class));
+    let found = context
+        .indexes
+        .foreign_classes
+        .get(&key, || unserved_class(context, gateway, class));
     (*found).clone()
 }
 
@@ -719,7 +717,12 @@ fn similar_envoy_proxies(subject: &ReportedObject, path: &str, wanted: &str, key
 
 /// The problem on a class of ours that isn't accepted.
 pub(crate) fn refused_class(context: &ExplainContext<'_>, class: &str) -> Problem {
-    Problem::clone(&context.memo.get(class, || class_problem(context, class)))
+    Problem::clone(
+        &context
+            .indexes
+            .class_problems
+            .get(class, || class_problem(context, class)),
+    )
 }
 
 fn class_problem(context: &ExplainContext<'_>, class: &str) -> Problem {
@@ -772,7 +775,12 @@ fn class_problem(context: &ExplainContext<'_>, class: &str) -> Problem {
 
 /// The problem on a Gateway of ours that can't be used.
 pub(crate) fn failed_gateway(context: &ExplainContext<'_>, gateway: &ObjectKey) -> Problem {
-    Problem::clone(&context.memo.get(gateway, || gateway_problem(context, gateway)))
+    Problem::clone(
+        &context
+            .indexes
+            .gateway_problems
+            .get(gateway, || gateway_problem(context, gateway)),
+    )
 }
 
 fn gateway_problem(context: &ExplainContext<'_>, gateway: &ObjectKey) -> Problem {

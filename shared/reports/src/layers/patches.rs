@@ -20,31 +20,14 @@ use gateway_translate::policies::unapplied_patches::{PatchScope, patch_decisions
 use crate::facts::ExplainContext;
 use crate::facts::suppression::is_suppressed_on;
 use crate::gaps;
+use crate::indexes::values::UnappliedPolicies;
 
 /// The most unapplied policies that the report on a Route or ListenerSet lists for one listener.
 const MAX_POLICIES_OF_LISTENER: usize = 20;
 
-/// The problems for the unapplied policies of one fleet, and their positions by what the patches are for.
-#[derive(Default)]
-struct UnappliedPolicies {
-    problems: Vec<(Problem, PatchScope)>,
-    by_gateway: BTreeMap<ObjectKey, Vec<usize>>,
-    by_listener: BTreeMap<Arc<str>, PoliciesOfListener>,
-    by_cluster: BTreeMap<String, Vec<usize>>,
-}
-
-/// The first unapplied policies of one listener.
-#[derive(Default)]
-struct PoliciesOfListener {
-    certain: Vec<usize>,
-    /// Those whose problem is suppressed or may be withdrawn. They must not crowd out the others.
-    doubtful: Vec<usize>,
-    has_more: bool,
-}
-
 impl UnappliedPolicies {
     fn of_fleet(context: &ExplainContext<'_>, ir_key: &str) -> Rc<Self> {
-        context.memo.get(ir_key, || {
+        context.indexes.unapplied_patches.get(ir_key, || {
             let mut unapplied = Self::default();
             let Some(fleet) = context.outcome.translation.fleets.get(ir_key) else {
                 return unapplied;
@@ -129,7 +112,7 @@ pub(crate) fn add_for_gateway(context: &ExplainContext<'_>, ir_key: &str, key: &
     }
 }
 
-/// The same for `listeners` of the fleet `ir_key`.
+/// Adds the problems of the unapplied patches for `listeners` of the fleet `ir_key`.
 pub(crate) fn add_for_listeners(
     context: &ExplainContext<'_>,
     ir_key: &str,
@@ -144,7 +127,7 @@ pub(crate) fn add_for_listeners(
     }
 }
 
-/// The same for the listeners and clusters that `route` has under `parent`.
+/// Adds the problems of the unapplied patches for the listeners and clusters that `route` has under `parent`.
 pub(crate) fn add_for_route(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
@@ -180,7 +163,7 @@ pub(crate) fn add_for_route(
 /// What became of the patches of `policy` in the fleet `ir_key`.
 fn result_in<'c>(context: &ExplainContext<'c>, ir_key: &str, policy: &RawId) -> Option<&'c PatchResult> {
     let results = &context.outcome.snapshots.get(ir_key)?.patched;
-    let positions = context.memo.get(ir_key, || {
+    let positions = context.indexes.patch_results.get(ir_key, || {
         let mut positions: BTreeMap<ObjectKey, usize> = BTreeMap::new();
         for (position, result) in results.iter().enumerate() {
             positions
@@ -197,7 +180,7 @@ pub(crate) fn result_of<'c>(context: &ExplainContext<'c>, policy: &RawId) -> Opt
     if policy.kind != RawKind::EnvoyPatchPolicy {
         return None;
     }
-    let fleets = context.memo.once(|| {
+    let fleets = context.indexes.patch_fleets.once(|| {
         let mut fleets: BTreeMap<ObjectKey, Arc<str>> = BTreeMap::new();
         for (ir_key, snapshot) in &context.outcome.snapshots {
             for result in snapshot.patched.iter() {
@@ -218,7 +201,7 @@ fn fault<'d>(context: &ExplainContext<'d>, ir_key: &str, decision: &'d PolicyDec
 
 /// Whether `policy` is an EnvoyPatchPolicy whose patches aren't applied.
 pub(crate) fn is_unapplied_patch(context: &ExplainContext<'_>, policy: &RawId) -> bool {
-    let has_fault = context.memo.once(|| {
+    let has_fault = context.indexes.patch_has_fault.once(|| {
         let mut has_fault: BTreeMap<RawId, bool> = BTreeMap::new();
         for (ir_key, fleet) in &context.outcome.translation.fleets {
             for decision in patch_decisions(fleet) {

@@ -79,6 +79,7 @@ pub(crate) fn problems(
         };
         if let Winner::Route(kind, key) = winner {
             problem.refers_to = Some(Referent::new(kind, key));
+            problem.is_referent_hidden = !context.may_name_object(&context.subject(kind, key));
             problem
                 .lookups
                 .extend(ObjectKind::named(kind).map(|kind| ProblemLookup::Matches(kind, key.clone())));
@@ -207,11 +208,14 @@ fn preceding_route(
         let closeness = closeness(&fragment.ranked_hostnames, &ir_route.hostname);
         Some((closeness, fragment.kind, fragment.created, &fragment.key))
     };
-    let first = context.memo.get(&(listener.to_owned(), overlap_key(ir_route)), || {
-        let with_match = summary.conflicts(route, ir_route).chain([route]);
-        let known = with_match.filter(|id| has_known_matches(context, id.kind.kind(), &id.key));
-        known.min_by_key(|id| rank(id)).cloned()
-    });
+    let first = context
+        .indexes
+        .first_overlapping_route
+        .get(&(listener.to_owned(), overlap_key(ir_route)), || {
+            let with_match = summary.conflicts(route, ir_route).chain([route]);
+            let known = with_match.filter(|id| has_known_matches(context, id.kind.kind(), &id.key));
+            known.min_by_key(|id| rank(id)).cloned()
+        });
     Option::clone(&first).filter(|first| rank(first) < rank(route))
 }
 
@@ -253,7 +257,7 @@ fn record_tcp(
         }
         return;
     };
-    let first_by_name = context.memo.get(listener, || {
+    let first_by_name = context.indexes.first_tcp_routes.get(listener, || {
         let mut first_by_name: BTreeMap<String, usize> = BTreeMap::new();
         for (position, other) in served.iter().enumerate() {
             for name in server_names(other).unwrap_or_default() {

@@ -1,6 +1,6 @@
 //! Layer 3: whether an object's resources are in the served snapshot, and whether that snapshot is the latest.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use gateway_evidence::live::MaybeKnown;
 use gateway_findings::catalogue;
@@ -8,13 +8,15 @@ use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::{count, list};
 use gateway_xds::table::{ResourceType, XdsResources};
-use gateway_xds::{FAILED_CLOSED, FAILED_OPEN, XdsProblem, without_hashes};
+use gateway_xds::{FAILED_CLOSED, FAILED_OPEN, PlainName, XdsProblem};
 
 use super::delivery::why_unpublished;
 use crate::facts::ExplainContext;
 use crate::facts::provenance::GeneratedResources;
+use crate::indexes::generated::ResourceSet;
 use crate::indexes::host_routes::prefixes_of;
-use crate::indexes::resource_sets::{ResourceSet, ResourceSets};
+use crate::indexes::resource_sets::ResourceSets;
+use crate::indexes::values::UnbuiltParts;
 use crate::root_cause::blame_fleet;
 
 /// The snapshot layer for the resources generated from `subject`.
@@ -36,7 +38,7 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
         if problems.is_empty() {
             problems.extend(missing_resources(context, ir_key, table, generated, subject));
         }
-        let resources = generated.memo.once(|| describe_resources(generated));
+        let resources = generated.indexes.description.once(|| describe_resources(generated));
         summaries.push(format!("{}: {resources}", table.version()));
     }
 
@@ -50,7 +52,7 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
     }
 }
 
-/// The problem for those of `generated` that the fleet's `table` lacks.
+/// The problem for the `generated` resources that the fleet's `table` lacks.
 fn missing_resources(
     context: &ExplainContext<'_>,
     ir_key: &str,
@@ -58,12 +60,12 @@ fn missing_resources(
     generated: &ResourceSet,
     subject: &ReportedObject,
 ) -> Option<Problem> {
-    let missing = generated.memo.once(|| {
+    let missing = generated.indexes.missing_in_snapshot.once(|| {
         let missing = generated
             .resources()
             .filter(|(kind, name)| table.of(*kind).get(name).is_none());
         list(
-            missing.map(|(kind, name)| format!("{} {}", kind.label(), without_hashes(name))),
+            missing.map(|(kind, name)| format!("{} {}", kind.label(), PlainName::of(name))),
             "and",
         )
     });
@@ -87,7 +89,7 @@ fn describe_resources(generated: &GeneratedResources) -> String {
     let names: Vec<String> = generated
         .resources()
         .filter(|(kind, _)| *kind != ResourceType::Listener)
-        .map(|(kind, name)| format!("{} {}", kind.label(), without_hashes(name)))
+        .map(|(kind, name)| format!("{} {}", kind.label(), PlainName::of(name)))
         .collect();
     if names.len() <= MAX_NAMES {
         return names.join(", ");
@@ -153,8 +155,11 @@ fn unbuilt_parts(
     let Some(snapshot) = snapshot.filter(|snapshot| !snapshot.problems.is_empty()) else {
         return Vec::new();
     };
-    let index = context.memo.get(ir_key, || UnbuiltParts::new(&snapshot.problems));
-    let of_resources = generated.memo.once(|| index.of_resources(generated));
+    let index = context
+        .indexes
+        .unbuilt_parts
+        .get(ir_key, || UnbuiltParts::new(&snapshot.problems));
+    let of_resources = generated.indexes.unbuilt_parts.once(|| index.of_resources(generated));
 
     let mut positions = BTreeSet::clone(&of_resources);
     positions.extend(index.below(&subject.key()));
@@ -163,14 +168,6 @@ fn unbuilt_parts(
         .into_iter()
         .filter_map(|position| snapshot.problems.get(position));
     unbuilt.map(|unbuilt| not_built(subject, unbuilt)).collect()
-}
-
-/// The positions of the problems of a snapshot, by the names that they are about.
-#[derive(Default)]
-struct UnbuiltParts {
-    by_object: BTreeMap<String, Vec<usize>>,
-    /// By each failed resource, and by the start of its name before each slash.
-    by_ancestor: BTreeMap<String, Vec<usize>>,
 }
 
 impl UnbuiltParts {
@@ -204,7 +201,7 @@ impl UnbuiltParts {
         let mut positions = BTreeSet::new();
         // A listener that can't be built has the name of its route configuration, which starts with its Gateway's.
         for name in generated.route_configurations.iter().chain(&generated.listeners) {
-            positions.extend(self.about(without_hashes(name)));
+            positions.extend(self.about(PlainName::of(name).as_str()));
         }
         for name in &generated.clusters {
             positions.extend(self.below(name));

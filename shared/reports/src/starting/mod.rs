@@ -66,7 +66,13 @@ pub(crate) fn mark_if_backend_is_new(context: &ExplainContext<'_>, problem: &mut
 /// Marks `problem` if it is normal for the fleet `ir_key`, because that is new and nothing has failed.
 pub(crate) fn mark_if_fleet_is_new(context: &ExplainContext<'_>, ir_key: &str, problem: &mut Problem) {
     let is_of_startup = problem.columns().persistence == ProblemPersistence::Startup;
-    if is_of_startup && problem.is_error() && *context.memo.get(ir_key, || is_fleet_starting(context, ir_key)) {
+    if is_of_startup
+        && problem.is_error()
+        && *context
+            .indexes
+            .is_fleet_starting
+            .get(ir_key, || is_fleet_starting(context, ir_key))
+    {
         set_mark(&mut problem.evidence, Some("the Gateway"));
         problem.is_starting = true;
     }

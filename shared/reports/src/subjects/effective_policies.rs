@@ -238,7 +238,10 @@ fn attached_policies<'t>(
     let Some(fleet) = context.outcome.translation.fleets.get(&gateway.ir_key) else {
         return attached;
     };
-    let by_kind = context.memo.get(&gateway.ir_key, || decisions_by_target(fleet));
+    let by_kind = context
+        .indexes
+        .policy_decisions
+        .get(&gateway.ir_key, || decisions_by_target(fleet));
     let Some(by_target) = by_kind.get(&kind) else {
         return attached;
     };

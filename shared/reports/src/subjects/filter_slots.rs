@@ -17,7 +17,11 @@ const EFFECT: &str = "most edits of a policy drain a listener";
 
 /// The facts for a Gateway of the fleet `ir_key`. None if it serves no HTTP.
 pub(super) fn of_fleet(context: &ExplainContext<'_>, ir_key: &str) -> Vec<Fact> {
-    context.memo.get(ir_key, || describe_slots(context, ir_key)).to_vec()
+    context
+        .indexes
+        .filter_slots
+        .get(ir_key, || describe_slots(context, ir_key))
+        .to_vec()
 }
 
 fn describe_slots(context: &ExplainContext<'_>, ir_key: &str) -> Vec<Fact> {
@@ -67,7 +71,7 @@ pub(super) fn of_patch(context: &ExplainContext<'_>, id: &RawId) -> Option<Fact>
         return None;
     }
     let fleets = &context.outcome.translation.xds;
-    let places = context.memo.once(|| {
+    let places = context.indexes.patch_places.once(|| {
         let mut places: BTreeMap<ObjectKey, (Arc<str>, usize)> = BTreeMap::new();
         for (ir_key, ir) in fleets {
             for (position, policy) in ir.envoy_patch_policies.iter().enumerate() {

@@ -151,7 +151,7 @@ fn infra_faults(context: &ExplainContext<'_>, gateway_context: &GatewayContext) 
     let manifest = object.map(|object| manifest_of(&**object)).unwrap_or_default();
 
     let mut problems = Vec::new();
-    let faults = context.memo.get(&fleet.ir_key, || {
+    let faults = context.indexes.infra_faults.get(&fleet.ir_key, || {
         infra::faults::render_errors(&fleet.infra, &outcome.config)
     });
     for fault in faults.iter() {
@@ -208,10 +208,10 @@ fn weak_oidc_cookies(context: &ExplainContext<'_>, gateway_context: &GatewayCont
     let proxy = gateway_context.envoy_proxy.as_ref()?;
     let fleet = translation.fleets.get(&gateway_context.ir_key)?;
     let ir = translation.xds.get(&gateway_context.ir_key)?;
-    if !*context.memo.get(&fleet.ir_key, || uses_oidc(ir)) {
+    if !*context.indexes.uses_oidc.get(&fleet.ir_key, || uses_oidc(ir)) {
         return None;
     }
-    let missing = context.memo.get(&fleet.ir_key, || {
+    let missing = context.indexes.unsafe_oidc_keys.get(&fleet.ir_key, || {
         infra::faults::unsafe_oidc_keys(&fleet.infra, &context.outcome.config)
     });
     if missing.is_empty() {

@@ -66,7 +66,7 @@ fn attachment_layer(context: &ExplainContext<'_>, class: &GatewayClass, subject:
         );
     }
 
-    let by_class = context.memo.once(|| {
+    let by_class = context.indexes.gateways_per_class.once(|| {
         let mut by_class: BTreeMap<String, usize> = BTreeMap::new();
         for gateway in context.outcome.resources.gateways().iter() {
             *by_class.entry(gateway.spec.gateway_class_name.clone()).or_default() += 1;

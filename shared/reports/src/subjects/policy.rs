@@ -193,7 +193,7 @@ fn similar_resource_fixes(
     let written_name = patch.get("name")?.as_str()?;
 
     let fleets = resource_sets::fleets_of(context, policy);
-    let served = context.memo.get(&(fleets.clone(), kind), || {
+    let served = context.indexes.served_names.get(&(fleets.clone(), kind), || {
         let mut names = Vec::new();
         for ir_key in &fleets {
             if let Ok(table) = context.table(ir_key) {

@@ -112,7 +112,7 @@ fn missing_target(
         .at(format!("{path}.name"))
         .fixes(remedy::similar_objects(context, subject, path, names.kind, key));
 
-    let existing = context.memo.get(kind, || {
+    let existing = context.indexes.names_of_kind.get(kind, || {
         let keys = context.outcome.resources.keys(names.kind);
         NameIndex::new(context.visible(names.plural, keys.into_iter()))
     });

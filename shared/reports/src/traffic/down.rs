@@ -132,7 +132,7 @@ pub(super) fn possible_users<'f>(
         } else if let Some((id, _)) = RuleId::parse(cluster) {
             ids.insert(id);
         } else {
-            let by_cluster = context.memo.once(|| users_of_other_clusters(context));
+            let by_cluster = context.indexes.cluster_users.once(|| users_of_other_clusters(context));
             if let Some(users) = by_cluster.get(&(Arc::clone(ir_key), (*cluster).to_owned())) {
                 ids.extend(users.iter().cloned());
             }

@@ -34,7 +34,8 @@ pub fn for_fleet<'c>(context: &ExplainContext<'c>, ir_key: &str) -> Vec<&'c Hist
 /// The changes that concerned `route` in the fleet `ir_key`, the oldest first.
 pub fn for_route<'c>(context: &ExplainContext<'c>, ir_key: &str, route: &RouteId) -> Vec<&'c HistoryEvent> {
     let mut positions = context
-        .memo
+        .indexes
+        .fleet_events
         .get(ir_key, || positions_in_fleet(context, ir_key, None))
         .to_vec();
     positions.extend(positions_in_fleet(context, ir_key, Some(route)));

@@ -16,21 +16,14 @@ use gateway_findings::problem::Problem;
 use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::list;
 use gateway_xds::table::{ResourceType, XdsResources};
-use gateway_xds::{dns_names, without_hashes};
+use gateway_xds::{PlainName, dns_names};
 use prost::Message as _;
 
 use crate::facts::ExplainContext;
 use crate::facts::index::route_configurations;
 use crate::facts::localities::object_in_metadata;
 use crate::facts::provenance::GeneratedResources;
-use crate::indexes::memo::address_of;
-
-/// What Envoy waits for, and the fix.
-#[derive(Clone)]
-struct WaitReason {
-    what: String,
-    fix: &'static str,
-}
+use crate::indexes::values::{ProxyId, WaitReason};
 
 const DNS_FIX: &str =
     "make the DNS server in the proxy's /etc/resolv.conf reachable, and check that it resolves the name";
@@ -41,12 +34,13 @@ const RETRY_FIX: &str = "retry in a moment; `kubectl gateway proxies` shows what
 /// The `problems` of the proxy `node`, where those about warming resources say what Envoy waits for.
 pub(crate) fn with_causes(
     context: &ExplainContext<'_>,
-    ir_key: &str,
+    id: &ProxyId,
     generated: &GeneratedResources,
     node: &str,
     admin: &AdminFacts,
     mut problems: Vec<Problem>,
 ) -> Vec<Problem> {
+    let ir_key = &id.ir_key;
     let Some(first) = problems.first() else { return problems };
     let Ok(table) = context.table(ir_key) else {
         return problems;
@@ -55,6 +49,7 @@ pub(crate) fn with_causes(
         context,
         table,
         generated,
+        id,
         node,
         admin,
         subject: first.object.clone(),
@@ -94,6 +89,7 @@ struct WaitingProxy<'a> {
     context: &'a ExplainContext<'a>,
     table: &'a XdsResources,
     generated: &'a GeneratedResources,
+    id: &'a ProxyId,
     node: &'a str,
     admin: &'a AdminFacts,
     subject: ReportedObject,
@@ -165,8 +161,9 @@ impl WaitingProxy<'_> {
         let find_reason = || listener_wait(self.context, self.table, self.admin, name);
         let reason = self
             .context
-            .memo
-            .get(&(address_of(self.admin), name.clone()), find_reason);
+            .indexes
+            .listener_waits
+            .get(&(self.id.clone(), name.clone()), find_reason);
         let reason = Option::clone(&reason)?;
         let lead = format!("listener {name} is still warming: it");
         Some(self.problem(catalogue::LISTENER_WARMING, &lead, reason))
@@ -333,7 +330,7 @@ fn listener_wait(
     };
 
     // The agent sends routes after the clusters that they use are warm.
-    let routes = format!("route configuration {}", without_hashes(&missing));
+    let routes = format!("route configuration {}", PlainName::of(&missing));
     Some(match clusters_wait(context, table, admin.warming_clusters.iter()) {
         Some(WaitReason { what, fix }) => WaitReason {
             what: format!("{routes}, which waits for {what}"),

@@ -23,7 +23,7 @@ use crate::live::flags::{ResponseFlagOrigin, meaning};
 use crate::matching::selection::UnsureRoutes;
 use crate::report::{ExpectedResponse, Flag, LiveResult, LoggedRequest, Rating, Response, Trace};
 use crate::request::Request;
-use crate::{RecentTraffic, cause, deciding, trace_one_hop, with_redirects};
+use crate::{RecentTraffic, cause, trace_one_hop, with_redirects};
 
 pub mod access_log;
 mod address;
@@ -138,8 +138,7 @@ pub fn with_address_failure(mut trace: Trace, address: &str, failure: &AddressFa
     let is_predicted = !trace.succeeds() && trace.answer.status.is_none();
     if !is_predicted {
         trace.answer = ExpectedResponse::without_status("no connection");
-        trace.cause = Some(failure.cause(address));
-        trace.fix = failure.fixes(&trace);
+        trace.replace_cause(Some(failure.cause(address)), failure.fixes(&trace));
         // The request went to the listener's port, although the Service may not have been read.
         if trace.sent_to.is_some() && trace.node_port.is_none() && trace.unknown.is_some() {
             let hint = "check the type of the Gateway's Service: NodePort needs its node port, and this request used the listener's port";
@@ -251,7 +250,7 @@ fn with_cause_of_failure(context: &ExplainContext<'_>, mut trace: Trace, results
         .iter()
         .find_map(|result| problem_from_log(context, &trace, result))
     {
-        let is_known = deciding::quotes(trace.cause.as_deref(), &problem.cause);
+        let is_known = trace.cause_quotes(&problem.cause);
         return if is_known {
             trace
         } else {

@@ -5,11 +5,11 @@ use gateway_api::kubernetes::metadata::{ObjectMeta, Timestamp};
 use gateway_resources::Resources;
 
 use crate::budget::cost::Cost;
-use crate::budget::ledger::{Claim, Usage};
 use crate::budget::limits::{LimitScope, Limits};
 use crate::budget::meter::Meter;
 use crate::budget::refusal::{self, Overrun};
 use crate::budget::stand_in::{self, StandInBudget};
+use crate::budget::sums::{Claim, Usage};
 use crate::decision::{RouteFragment, RouteKind};
 use crate::engine::assembly::RouteId;
 use crate::engine::view::TrackedResources;

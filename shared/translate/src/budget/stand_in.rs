@@ -9,10 +9,10 @@ use gateway_ir::metadata::ResourceMetadata;
 
 use crate::budget::copies::empty_routes;
 use crate::budget::cost::Cost;
-use crate::budget::ledger::{Claim, Usage};
 use crate::budget::limits::Limits;
 use crate::budget::measure::measure;
 use crate::budget::meter::Meter;
+use crate::budget::sums::{Claim, Usage};
 use crate::budget::wider_matches;
 use crate::decision::{Layer4Route, ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment};
 use crate::engine::view::TrackedResources;

@@ -115,7 +115,7 @@ pub fn orphaned_ir_keys(
 }
 
 /// Makes a fleet, without routes.
-pub fn fleet(view: &TrackedResources<'_>, plan: &FleetPlan) -> Fleet {
+pub fn build_fleet(view: &TrackedResources<'_>, plan: &FleetPlan) -> Fleet {
     let merged = plan.class.merge_gateways;
     let members: Vec<FleetGateway> = plan
         .gateways
@@ -324,7 +324,7 @@ mod tests {
         let plans = plan(&resources, &classes);
         plans
             .iter()
-            .map(|plan| fleet(&TrackedResources::new(&resources, &attachments, &config), plan))
+            .map(|plan| build_fleet(&TrackedResources::new(&resources, &attachments, &config), plan))
             .collect()
     }
 

@@ -9,7 +9,6 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::kinds::{unpack, with_slot_sources};
 use super::plan::{ManagerFilters, ManagerLayout, ManagerUse, layout, reads_processor_state};
-use crate::filter_hash::without_hashes;
 use crate::listener::{client_settings, inspect_tls};
 use crate::message::decode::{fields, without_fields};
 use crate::message::edit::encode_edited;
@@ -20,7 +19,7 @@ use crate::message::pb::hcm::http_connection_manager::RouteSpecifier;
 use crate::message::pb::hcm::{HttpConnectionManager, LocalReplyConfig};
 use crate::message::pb::listener::filter::ConfigType;
 use crate::message::pb::listener::{FilterChain, Listener};
-use crate::table::hashed_name::NameHash;
+use crate::table::hashed_name::{NameHash, PlainName};
 use crate::table::slot_plan::{SlotInputs, SlotPlan};
 use crate::table::{FleetSlots, Resource, ResourceType, ResourcesOfType, XdsResources};
 
@@ -131,7 +130,7 @@ impl SlotCache {
         for manager in chains.filter_map(|chain| chain.manager.as_ref()) {
             let usage = ManagerUse {
                 is_repeated: false,
-                is_tenant: manager.has_tls && self.inputs.is_tenant(without_hashes(&manager.route_config)),
+                is_tenant: manager.has_tls && self.inputs.is_tenant(PlainName::of(&manager.route_config).as_str()),
             };
             managers
                 .entry(&manager.route_config)
@@ -181,7 +180,7 @@ impl CachedLayout {
     fn new(manager: &Arc<ManagerFilters>, usage: ManagerUse, routes: &Resource) -> Self {
         let layout = layout(manager, usage, &routes.body);
         let sent = Resource {
-            name: format!("{}{}", without_hashes(&routes.name), layout.hash).into(),
+            name: format!("{}{}", PlainName::of(&routes.name), layout.hash).into(),
             version: routes.version ^ layout.hash.0 ^ layout.plan.version(),
             body: routes.body.clone(),
         };
@@ -284,7 +283,7 @@ impl CachedChain {
         let Some((chain, mut manager, name)) = decode_chain(encoded) else {
             return cached;
         };
-        cached.local_reply = inputs.local_replies.get(without_hashes(&name)).cloned();
+        cached.local_reply = inputs.local_replies.get(PlainName::of(&name).as_str()).cloned();
         cached.add_local_reply(&mut manager);
 
         let filters = std::mem::take(&mut manager.http_filters);
@@ -305,7 +304,7 @@ impl CachedChain {
 
     fn has_local_reply_of(&self, inputs: &SlotInputs) -> bool {
         self.manager.as_ref().is_none_or(|manager| {
-            inputs.local_replies.get(without_hashes(&manager.route_config)) == self.local_reply.as_ref()
+            inputs.local_replies.get(PlainName::of(&manager.route_config).as_str()) == self.local_reply.as_ref()
         })
     }
 

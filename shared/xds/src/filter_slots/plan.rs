@@ -19,7 +19,6 @@ use super::kinds::{self, config_of, message_name, packed_config, place_and_reach
 use super::parts::{SplitFilter, SplitPart};
 use super::routes::{FilteredRoute, RouteConfigs, configs_for, filtered_routes, has_wildcard_routes};
 use super::{basic_auth, jwt, local_rate_limit};
-use crate::filter_hash::without_hashes;
 use crate::http_filters::health_check;
 use crate::listener::header_mutation;
 use crate::message::encode::encode;
@@ -28,7 +27,7 @@ use crate::message::pb::extensions::filters::http::local_ratelimit::v3::LocalRat
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::wkt::Any;
 use crate::route::misdirected;
-use crate::table::hashed_name::NameHash;
+use crate::table::hashed_name::{NameHash, PlainName};
 use crate::table::slot_plan::{FilterPart, ListedFilter, SlotFilter, SlotPlan};
 
 /// The least room of a block. It doubles when the block needs more.
@@ -156,7 +155,7 @@ pub(super) fn layout(manager: &ManagerFilters, usage: ManagerUse, route_config: 
         plan.layout.blocks.extend((slots.len() as u64).to_le_bytes());
         plan.layout.blocks.extend(encode(fixed));
     }
-    let hash = plan.layout.hash_for(without_hashes(&manager.route_config));
+    let hash = plan.layout.hash_for(PlainName::of(&manager.route_config));
     plan.slots = slot_names(hash, blocks.last().map_or(0, |(slots, _)| slots.end));
     ManagerLayout {
         hash,

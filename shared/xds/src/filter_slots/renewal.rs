@@ -9,7 +9,7 @@ use std::sync::Arc;
 use memchr::memmem;
 
 use super::plan::{slot_names, slot_prefix};
-use crate::table::hashed_name::{HASH_MARK, NameHash, without_content_hash};
+use crate::table::hashed_name::{HASH_MARK, NameHash, PlainName, UsualName};
 use crate::table::slot_plan::SlotPlan;
 use crate::table::{FleetSlots, Resource, ResourceType, XdsResources};
 
@@ -22,7 +22,9 @@ const MAX_RENEWALS: u64 = 1 << 24;
 pub type Renewals = BTreeMap<Arc<str>, Arc<str>>;
 
 fn hash_of(name: &str) -> Option<NameHash> {
-    let digits = name.strip_prefix(without_content_hash(name))?.strip_prefix(HASH_MARK)?;
+    let digits = name
+        .strip_prefix(UsualName::of(name).as_str())?
+        .strip_prefix(HASH_MARK)?;
     // Another control plane may have chosen the name.
     let shown = u64::from_str_radix(digits, 16).ok()?;
     Some(NameHash(shown.wrapping_mul(STEP)))
@@ -31,7 +33,7 @@ fn hash_of(name: &str) -> Option<NameHash> {
 /// The name of the route configuration `name` after its next renewal. `None` if the name has no hash.
 pub fn renewed_name(name: &str) -> Option<Arc<str>> {
     let hash = NameHash(hash_of(name)?.0.wrapping_add(STEP));
-    Some(format!("{}{hash}", without_content_hash(name)).into())
+    Some(format!("{}{hash}", UsualName::of(name)).into())
 }
 
 /// The latest renewal among `names` of each route configuration in `table`.
@@ -39,7 +41,7 @@ pub fn latest_renewals(table: &XdsResources, names: &BTreeSet<Arc<str>>) -> Rene
     let mut counts = BTreeMap::new();
     let mut renewals = Renewals::new();
     for name in names {
-        for routes in table.of(ResourceType::Route).by_usual_name(without_content_hash(name)) {
+        for routes in table.of(ResourceType::Route).with_usual_name(UsualName::of(name)) {
             if table.slot_plan(&routes.name).is_some()
                 && let Some(first) = hash_of(&routes.name)
                 && let Some(hash) = hash_of(name)
@@ -96,7 +98,7 @@ pub fn with_renewals(table: &XdsResources, renewals: &Renewals) -> XdsResources 
 }
 
 /// `plan` with the slots that it would have if its route configuration had this `plain_name`.
-pub(crate) fn plan_under(plan: &SlotPlan, plain_name: &str) -> SlotPlan {
+pub(crate) fn plan_under(plan: &SlotPlan, plain_name: PlainName<'_>) -> SlotPlan {
     SlotPlan {
         slots: slot_names(plan.layout.hash_for(plain_name), plan.slots.len()),
         ..plan.clone()

@@ -25,7 +25,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use hashed_name::{HASH_MARK, without_content_hash};
+use hashed_name::{HASH_MARK, UsualName};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use metadata_scope::MetadataScope;
@@ -172,15 +172,15 @@ impl ResourcesOfType {
     }
 
     /// The resources whose name is `usual`, with or without a hash. A proxy may have several, and a snapshot has one.
-    pub fn by_usual_name(&self, usual: &str) -> impl Iterator<Item = &Arc<Resource>> + use<'_> {
+    pub fn with_usual_name(&self, usual: UsualName<'_>) -> impl Iterator<Item = &Arc<Resource>> + use<'_> {
         let hashed = self.starting_with(format!("{usual}{HASH_MARK}"));
-        self.get(usual).into_iter().chain(hashed)
+        self.get(usual.as_str()).into_iter().chain(hashed)
     }
 
     /// Whether `name` has a hash, and no resource has its usual name.
     pub fn has_no_successor(&self, name: &str) -> bool {
-        let usual = without_content_hash(name);
-        usual != name && self.get(name).is_none() && self.by_usual_name(usual).next().is_none()
+        let usual = UsualName::of(name);
+        usual.as_str() != name && self.get(name).is_none() && self.with_usual_name(usual).next().is_none()
     }
 
     /// The resources whose names begin with `prefix`.
@@ -247,7 +247,7 @@ impl PartialEq for ResourcesOfType {
 fn fingerprint(resource: &Resource) -> u128 {
     let mut bytes = Vec::with_capacity(resource.name.len() + 8);
     bytes.extend_from_slice(&resource.version.to_le_bytes());
-    bytes.extend_from_slice(without_content_hash(&resource.name).as_bytes());
+    bytes.extend_from_slice(UsualName::of(&resource.name).as_str().as_bytes());
     xxh3_128(&bytes)
 }
 

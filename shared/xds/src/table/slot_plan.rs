@@ -10,6 +10,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::hashed_name::NameHash;
 use crate::message::pb::hcm::LocalReplyConfig;
+use crate::table::hashed_name::PlainName;
 
 /// What the layout with slots needs from the IR, because a table doesn't show it.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -55,8 +56,8 @@ pub(crate) struct LayoutIdentity {
 }
 
 impl LayoutIdentity {
-    pub(crate) fn hash_for(&self, plain_name: &str) -> NameHash {
-        let seed = xxh3_64(&[plain_name.as_bytes(), &self.settings].concat());
+    pub(crate) fn hash_for(&self, plain_name: PlainName<'_>) -> NameHash {
+        let seed = xxh3_64(&[plain_name.as_str().as_bytes(), &self.settings].concat());
         NameHash(xxh3_64_with_seed(&self.blocks, seed))
     }
 }

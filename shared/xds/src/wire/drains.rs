@@ -12,6 +12,7 @@ use super::kept_names::{KeptNames, ProxyListeners};
 use super::shapes::{CHAIN_NAME, FieldContent, LISTENER, LISTENER_FILTERS, content_at, shaped_fields, text};
 use crate::listener::sockets::listeners_by_port;
 use crate::options::XdsBuildOptions;
+use crate::table::hashed_name::UsualName;
 use crate::table::{ResourceType, XdsResources};
 
 impl XdsResources {
@@ -54,7 +55,7 @@ impl XdsResources {
         let is_replaced = |processor: &ExtProc| {
             let mut clusters = self
                 .of(ResourceType::Cluster)
-                .by_usual_name(&processor.destination.name);
+                .with_usual_name(UsualName::of(&processor.destination.name));
             clusters.any(|old| {
                 let new = newer.of(ResourceType::Cluster).get(&old.name);
                 new.is_none_or(|new| new.version != old.version)

@@ -13,11 +13,10 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::shapes::{CHAIN_NAME, DEFAULT_CHAIN, FILTER_CHAINS, NAME, content_at, shaped_fields, socket, text};
-use crate::filter_hash::without_hashes;
 use crate::filter_slots::renewal::{plan_under, with_slot_names};
 use crate::message::decode::{contents, may_mention};
 use crate::message::encode::put_field;
-use crate::table::hashed_name::NameHash;
+use crate::table::hashed_name::{NameHash, PlainName};
 use crate::table::{FleetSlots, Resource, ResourceType, XdsResources};
 
 /// What comes before the socket and the default chain in the version of a listener.
@@ -85,14 +84,18 @@ impl ProxyListeners {
     }
 }
 
+/// The name that one proxy has for a resource, where the table has another.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct KeptName(Arc<str>);
+
 /// A name in a table, and the name that a proxy has instead.
-type Renaming = (Arc<str>, Arc<str>);
+type Renaming = (Arc<str>, KeptName);
 
 /// The resources of a table that one proxy has under other names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KeptNames {
     /// The proxy's names of listeners, by their names in the table.
-    listeners: BTreeMap<Arc<str>, Arc<str>>,
+    listeners: BTreeMap<Arc<str>, KeptName>,
     /// The route configurations of default chains, by their listeners' names in the table.
     routes: BTreeMap<Arc<str>, Renaming>,
 }
@@ -130,7 +133,7 @@ impl KeptNames {
             }
             if names.listener != listener.name {
                 kept.listeners
-                    .insert(Arc::clone(&listener.name), Arc::clone(&names.listener));
+                    .insert(Arc::clone(&listener.name), KeptName(Arc::clone(&names.listener)));
             }
         }
 
@@ -139,7 +142,7 @@ impl KeptNames {
             if used_by_listeners.contains(&listener.name) {
                 let hash = NameHash(socket(&listener.body).unwrap_or_default());
                 let name = format!("{}{hash}", listener.name);
-                kept.listeners.insert(Arc::clone(&listener.name), name.into());
+                kept.listeners.insert(Arc::clone(&listener.name), KeptName(name.into()));
             }
         }
         kept
@@ -158,14 +161,15 @@ impl KeptNames {
             result.of_mut(ResourceType::Listener).remove(name);
         }
         for listener in table.of(ResourceType::Listener).iter() {
-            let name = self.listeners.get(&listener.name);
+            let name = self.listeners.get(&listener.name).map(|KeptName(name)| name);
             let routes = self.routes.get(&listener.name);
+            let routes = routes.map(|(in_table, KeptName(in_proxy))| (&**in_table, &**in_proxy));
             if name.is_some() || routes.is_some() {
                 let renamed = renamed_listener(listener, name.unwrap_or(&listener.name), routes, table);
                 result.of_mut(ResourceType::Listener).insert(Arc::new(renamed));
             }
         }
-        for (old_name, name) in self.routes.values() {
+        for (old_name, KeptName(name)) in self.routes.values() {
             rename_route_config(&mut result, old_name, name);
         }
         result
@@ -174,25 +178,29 @@ impl KeptNames {
     /// The proxy's name for the route configuration `name` of the table.
     pub fn route_config_in_proxy<'n>(&'n self, name: &'n Arc<str>) -> &'n Arc<str> {
         let renaming = self.routes.values().find(|(in_table, _)| in_table == name);
-        renaming.map_or(name, |(_, in_proxy)| in_proxy)
+        renaming.map_or(name, |(_, KeptName(in_proxy))| in_proxy)
     }
 
     /// The table's name for the proxy's resource `name`. Another version of a route configuration keeps its hashes.
     pub fn name_in_table(&self, kind: ResourceType, name: &str) -> Option<String> {
         if kind == ResourceType::Listener {
-            let (in_table, _) = self.listeners.iter().find(|(_, in_proxy)| ***in_proxy == *name)?;
+            let (in_table, _) = self
+                .listeners
+                .iter()
+                .find(|(_, KeptName(in_proxy))| **in_proxy == *name)?;
             return Some(in_table.to_string());
         }
         if kind != ResourceType::Route {
             return None;
         }
-        let plain = without_hashes(name);
+        let plain = PlainName::of(name);
         let mut renamings = self.routes.values();
-        let (in_table, in_proxy) = renamings.find(|(_, in_proxy)| without_hashes(in_proxy) == plain)?;
+        let (in_table, KeptName(in_proxy)) =
+            renamings.find(|(_, KeptName(in_proxy))| PlainName::of(in_proxy) == plain)?;
         if **in_proxy == *name {
             return Some(in_table.to_string());
         }
-        Some(name.replacen(plain, without_hashes(in_table), 1))
+        Some(name.replacen(plain.as_str(), PlainName::of(in_table).as_str(), 1))
     }
 
     /// Replaces the proxy's `name` with the table's.
@@ -209,10 +217,10 @@ impl KeptNames {
             None => Arc::clone(&resource.name),
         };
         if kind == ResourceType::Listener
-            && let Some((in_table, in_proxy)) = self.routes.get(&name)
+            && let Some((in_table, KeptName(in_proxy))) = self.routes.get(&name)
         {
-            let backwards = (Arc::clone(in_proxy), Arc::clone(in_table));
-            return renamed_listener(&resource, &name, Some(&backwards), applied);
+            let backwards = (&**in_proxy, &**in_table);
+            return renamed_listener(&resource, &name, Some(backwards), applied);
         }
         if name == resource.name {
             return resource;
@@ -255,14 +263,14 @@ fn renamed_routes(listener: &Resource, chain: &str, table: &XdsResources) -> Opt
     let manager = contents(content_at(&listener.body, &[DEFAULT_CHAIN])?, FILTERS).last()?;
     let routes = configs.get(text(content_at(manager, &ROUTES_NAME)?))?;
     let is_taken = configs.get(chain).is_some() || configs.starting_with(format!("{chain}~")).next().is_some();
-    if is_taken || without_hashes(&routes.name) != own_name || request_count(table, &routes.name) > 1 {
+    if is_taken || PlainName::of(&routes.name).as_str() != own_name || request_count(table, &routes.name) > 1 {
         return None;
     }
     let name = match table.slot_plan(&routes.name) {
-        Some(plan) => format!("{chain}{}", plan.layout.hash_for(chain)),
+        Some(plan) => format!("{chain}{}", plan.layout.hash_for(PlainName::of(chain))),
         None => routes.name.replacen(own_name, chain, 1),
     };
-    Some((Arc::clone(&routes.name), name.into()))
+    Some((Arc::clone(&routes.name), KeptName(name.into())))
 }
 
 /// How many filter chains of `table` request the route configuration `routes`. A patch can add one.
@@ -277,11 +285,21 @@ fn request_count(table: &XdsResources, routes: &str) -> usize {
     count
 }
 
-/// `listener` with this `name`, and with these `routes` in its default chain.
-fn renamed_listener(listener: &Resource, name: &Arc<str>, routes: Option<&Renaming>, table: &XdsResources) -> Resource {
+/// `listener` with this `name`, and with the second of these `routes` in place of the first in its default chain.
+fn renamed_listener(
+    listener: &Resource,
+    name: &Arc<str>,
+    routes: Option<(&str, &str)>,
+    table: &XdsResources,
+) -> Resource {
     let mut body = with_text(&listener.body, &[NAME], &listener.name, name);
     if let Some((old, new)) = routes {
-        body = with_text(&body, &DEFAULT_CHAIN_NAME, without_hashes(old), without_hashes(new));
+        body = with_text(
+            &body,
+            &DEFAULT_CHAIN_NAME,
+            PlainName::of(old).as_str(),
+            PlainName::of(new).as_str(),
+        );
         let path = [[DEFAULT_CHAIN, FILTERS].as_slice(), &ROUTES_NAME].concat();
         body = with_text(&body, &path, old, new);
         if table.slot_plan(old).is_some() {
@@ -296,17 +314,22 @@ fn rename_route_config(table: &mut XdsResources, old_name: &str, name: &Arc<str>
         return;
     };
     // A version combines the hashes of the body and of the layout with others, by XOR.
-    let body = with_text(&routes.body, &[NAME], without_hashes(old_name), without_hashes(name));
+    let body = with_text(
+        &routes.body,
+        &[NAME],
+        PlainName::of(old_name).as_str(),
+        PlainName::of(name).as_str(),
+    );
     let mut version = routes.version ^ xxh3_64(&routes.body) ^ xxh3_64(&body);
     if let Some(slots) = &table.slots
         && let Some(plan) = slots.plans.get(old_name)
     {
         for route_config in [old_name, &**name] {
-            version ^= plan.layout.hash_for(without_hashes(route_config)).0;
+            version ^= plan.layout.hash_for(PlainName::of(route_config)).0;
         }
         let mut plans = slots.plans.clone();
         plans.remove(old_name);
-        plans.insert(Arc::clone(name), Arc::new(plan_under(plan, without_hashes(name))));
+        plans.insert(Arc::clone(name), Arc::new(plan_under(plan, PlainName::of(name))));
         table.slots = Some(Arc::new(FleetSlots {
             inputs: Arc::clone(&slots.inputs),
             plans,

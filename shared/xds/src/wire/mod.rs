@@ -35,9 +35,9 @@ use shapes::socket;
 use survey::UseChanges;
 use uses::{ALL_DESTINATIONS, ResourceUse, ResourceUses};
 
-use crate::filter_hash::{with_plain_names, without_hashes};
+use crate::filter_hash::with_plain_names;
 use crate::filter_slots::listeners::SlotCache;
-use crate::table::hashed_name::NameHash;
+use crate::table::hashed_name::{NameHash, PlainName};
 use crate::table::metadata_scope::MetadataScope;
 use crate::table::slot_plan::SlotInputs;
 use crate::table::{CredentialRecipients, Resource, ResourceType, ResourcesOfType, XdsResourceChange, XdsResources};
@@ -214,12 +214,12 @@ impl WireCache {
         }
 
         let changed_routes = changed_names(ResourceType::Route, previous, &self.table);
-        let plain_names: BTreeSet<&str> = changed_routes.map(|name| without_hashes(name)).collect();
+        let plain_names: BTreeSet<PlainName<'_>> = changed_routes.map(|name| PlainName::of(name)).collect();
         for name in plain_names {
             let old = any_route_config(previous, name);
             let new = any_route_config(&self.table, name);
             if old.map(|old| old.version) != new.map(|new| new.version) {
-                survey.compare_routes(&name.into(), body(old), body(new));
+                survey.compare_routes(&name.as_str().into(), body(old), body(new));
             }
         }
         self.uses.update(survey.added, survey.removed)
@@ -331,7 +331,7 @@ impl WireCache {
         let mut bodies = BTreeMap::new();
         let mut sent = ResourcesOfType::default();
         for config in configs.iter() {
-            let name = without_hashes(&config.name);
+            let name = PlainName::of(&config.name).as_str();
             let shared = bodies.entry(name.to_owned()).or_insert_with(|| {
                 self.route_config(
                     config,
@@ -416,13 +416,18 @@ fn changed_listeners<'t>(
 /// The route configurations by plain name: those that differ only in their hashes share a body.
 fn distinct_route_configs(table: &XdsResources) -> BTreeMap<&str, &Arc<Resource>> {
     let configs = table.of(ResourceType::Route).iter();
-    configs.map(|config| (without_hashes(&config.name), config)).collect()
+    configs
+        .map(|config| (PlainName::of(&config.name).as_str(), config))
+        .collect()
 }
 
 /// One of the route configurations with this `plain` name.
-fn any_route_config<'t>(table: &'t XdsResources, plain: &str) -> Option<&'t Arc<Resource>> {
+fn any_route_config<'t>(table: &'t XdsResources, plain: PlainName<'_>) -> Option<&'t Arc<Resource>> {
     let configs = table.of(ResourceType::Route);
-    configs.starting_with(format!("{plain}~")).last().or(configs.get(plain))
+    configs
+        .starting_with(format!("{plain}~"))
+        .last()
+        .or(configs.get(plain.as_str()))
 }
 
 fn body(resource: Option<&Arc<Resource>>) -> &[u8] {

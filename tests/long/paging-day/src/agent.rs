@@ -10,7 +10,7 @@ use gateway_agent_history::changes::{ChangeLog, reported_object};
 use gateway_agent_history::journal::Journal;
 use gateway_agent_history::request_log::store::{LogEntry, RequestLog};
 use gateway_agent_provider::LoadedObjects;
-use gateway_agent_support::telemetry::trace::Trace;
+use gateway_agent_support::telemetry::trace::SpanScope;
 use gateway_agent_xds::node::NodeIdentity;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
@@ -136,7 +136,7 @@ impl SimulatedAgent {
             outcome: Arc::clone(&outcome),
             loaded: Arc::new(LoadedObjects::default()),
             at: started,
-            trace: Trace::default(),
+            trace: SpanScope::default(),
         };
         let (_sender, latest) = watch::channel(Some(Arc::new(published)));
         let mut journal = Journal::default();

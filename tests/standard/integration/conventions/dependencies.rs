@@ -54,6 +54,7 @@ fn no_crate_depends_on_a_later_layer_or_on_io() {
         ("gateway-inspect", 1, &["tokio", "tonic"]),
         ("gateway-preview", 1, &["tokio", "tonic"]),
         ("gateway-envoy-process", u8::MAX, &["tokio", "tonic"]),
+        ("gateway-legacy", 1, &["tokio", "tonic"]),
         ("gateway-offline", 1, &["tokio", "tonic"]),
         ("gateway-convert", 1, &["tokio", "tonic"]),
         // Only the plugin uses them.
@@ -62,6 +63,7 @@ fn no_crate_depends_on_a_later_layer_or_on_io() {
             u8::MAX,
             &[
                 "gateway-convert",
+                "gateway-legacy",
                 "gateway-offline",
                 "gateway-yaml-edit",
                 "kubectl-gateway",

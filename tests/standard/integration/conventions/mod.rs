@@ -8,6 +8,7 @@ mod import_cycles;
 mod known_differences;
 mod lean_statistics;
 mod links;
+mod own_text;
 mod packed_forms;
 mod plain_rust;
 mod stats_queries;

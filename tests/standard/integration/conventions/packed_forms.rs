@@ -3,20 +3,17 @@
 use crate::conventions::{code_lines, product_folders, sources};
 
 /// Each packed form as code spells it, the method that reads it, and the files that may name it.
-const PACKED_FORMS: [(&str, &str, &[&str]); 7] = [
+const PACKED_FORMS: [(&str, &str, &[&str]); 4] = [
     (
         "ProxyRestarted",
         "EventDetail::kind",
         &["evidence/src/history/events.rs", "evidence/src/aliases.rs"],
     ),
-    ("::ROUTED", "ListenerId::scope", &["evidence/src/requests.rs"]),
     (
         ".tls_annotation",
         "ProxyServicePort::annotation",
         &["evidence/src/service/mod.rs"],
     ),
-    ("LabelTerm::Equals", "LabelTerm::requirement", &[]),
-    ("LabelTerm::Differs", "LabelTerm::requirement", &[]),
     (".protects_loopback", "Config::mode", &["api/src/config.rs"]),
     (
         ".proxy_profile",

@@ -5,6 +5,7 @@
 mod backends;
 mod compatibility;
 mod filters;
+mod links;
 mod listeners;
 mod metadata;
 mod policies;

@@ -6,11 +6,11 @@ use gateway_pipeline::drains::{predicted, published};
 use gateway_pipeline_tests::certificates::{TestCa, secret};
 use gateway_pipeline_tests::manifests::{GATEWAY, service};
 use gateway_pipeline_tests::pipeline::Pipeline;
-use gateway_xds::MetadataReader;
 use gateway_xds::kept_names::{KeptNames, ProxyListeners, version_suffix};
 use gateway_xds::message::decode::without_fields;
 use gateway_xds::table::ResourceType::{Listener, Route};
 use gateway_xds::table::{Resource, XdsResources};
+use gateway_xds::{MetadataReader, UsualName};
 
 const WITH_SLOTS: &str = "runtimeFlags: {enabled: [UnknownFieldWarnings]}";
 const WITHOUT_SLOTS: &str = "runtimeFlags: {disabled: [FilterSlots]}";
@@ -196,7 +196,7 @@ fn reader_of_metadata_follows_its_listener_to_another_name() {
 fn tenant_has_the_slots_that_its_own_filters_need_beside_any_number_of_others() {
     let slots = |fleet: &Pipeline, listener: &str| {
         let wire = wire(fleet);
-        let routes = wire.of(Route).by_usual_name(listener).next().unwrap();
+        let routes = wire.of(Route).with_usual_name(UsualName::of(listener)).next().unwrap();
         wire.slot_plan(&routes.name).map_or(0, |plan| plan.slots().len())
     };
     let mut fleet = fleet(WITH_SLOTS);
@@ -218,7 +218,11 @@ fn tenant_has_the_slots_that_its_own_filters_need_beside_any_number_of_others() 
 fn tenant_with_a_wildcard_route_does_not_drain_when_a_neighbor_makes_it_check_hosts() {
     let checks_hosts = |fleet: &Pipeline| {
         let wire = wire(fleet);
-        let routes = wire.of(Route).by_usual_name("infra/edge/shop/b/web").next().unwrap();
+        let routes = wire
+            .of(Route)
+            .with_usual_name(UsualName::of("infra/edge/shop/b/web"))
+            .next()
+            .unwrap();
         let filters = wire.slot_plan(&routes.name).unwrap().filters();
         filters.iter().any(|filter| filter.name.ends_with("malformed_host"))
     };

@@ -26,9 +26,7 @@ use gateway_ir::xds::Xds;
 use gateway_pipeline_tests::wire;
 use gateway_xds::message::encode;
 use gateway_xds::table::ResourceType;
-use gateway_xds::{
-    self as xds, TranslatedXds, ValidationCache, WireCache, XdsBuildCache, XdsBuildOptions, without_hashes,
-};
+use gateway_xds::{self as xds, PlainName, TranslatedXds, ValidationCache, WireCache, XdsBuildCache, XdsBuildOptions};
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::test_runner::{Config, TestRunner};
 use prost::Message as _;
@@ -597,7 +595,7 @@ fn spliced_route_configuration_equals_prost_encoding() {
             .table
             .of(ResourceType::Route)
             .iter()
-            .find(|resource| without_hashes(&resource.name) == "listener-0");
+            .find(|resource| PlainName::of(&resource.name).as_str() == "listener-0");
         let route = route.expect("both listeners share it");
         let decoded = envoy_types::pb::envoy::config::route::v3::RouteConfiguration::decode(route.body.as_ref())
             .expect("it decodes");

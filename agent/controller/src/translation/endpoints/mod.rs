@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use gateway_agent_provider::LoadedObjects;
 use gateway_agent_support::program::waiting::{changed, sleep_until};
-use gateway_agent_xds::cache::{FleetMetadata, PublishResult, Snapshot, SnapshotCache};
+use gateway_agent_xds::cache::{FleetMetadata, PublishResult, ServedSnapshot, SnapshotCache};
 use gateway_agent_xds::metrics::XdsMetrics;
 use gateway_api::config::Config;
 use gateway_api::kinds::ObjectKind;
@@ -221,8 +221,8 @@ fn is_edit_of_other_kinds(before: &LoadedObjects, after: &LoadedObjects) -> bool
     changes.any(|(kind, _)| kind != ObjectKind::EndpointSlice)
 }
 
-fn with_tables(served: &Snapshot, tables: &ServedTables) -> Snapshot {
-    let mut snapshot = Snapshot::new(Arc::clone(&served.ir_key), Arc::clone(tables.wire()), SystemTime::now());
+fn with_tables(served: &ServedSnapshot, tables: &ServedTables) -> ServedSnapshot {
+    let mut snapshot = ServedSnapshot::new(Arc::clone(&served.ir_key), Arc::clone(tables.wire()), SystemTime::now());
     snapshot.envoy = served.envoy;
     snapshot.rate_limit_wait.clone_from(&served.rate_limit_wait);
     snapshot.metadata = FleetMetadata {

@@ -5,12 +5,13 @@ use std::time::SystemTime;
 
 use gateway_agent_provider::{LoadedObjects, Origin};
 use gateway_agent_support::program::test_waiting::completed;
-use gateway_agent_xds::cache::{Snapshot, SnapshotCache};
+use gateway_agent_xds::cache::{ServedSnapshot, SnapshotCache};
 use gateway_agent_xds::ledger::Ledger;
 use gateway_api::config::Config;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_pipeline as pipeline;
 use gateway_resources::{Resources, decode};
+use gateway_xds::UsualName;
 use gateway_xds::message::decode::may_mention;
 use gateway_xds::table::{ResourceType, XdsResources};
 use tokio::sync::{mpsc, watch};
@@ -161,13 +162,13 @@ impl GatedLoop {
     }
 
     /// Lets the blocked translation be published, and returns what is served then.
-    async fn release(&mut self) -> Arc<Snapshot> {
+    async fn release(&mut self) -> Arc<ServedSnapshot> {
         self.permits.send(()).unwrap();
         completed("the publication", self.latest.changed()).await.unwrap();
         self.snapshots.get(FLEET).unwrap()
     }
 
-    async fn wait_for_address(&self, route: &str, address: &str) -> Arc<Snapshot> {
+    async fn wait_for_address(&self, route: &str, address: &str) -> Arc<ServedSnapshot> {
         let mut served = self.snapshots.follow(&FLEET.into());
         let has_it = served.wait_for(|snapshot| {
             snapshot
@@ -179,9 +180,12 @@ impl GatedLoop {
     }
 }
 
-fn has_address(snapshot: &Snapshot, route: &str, address: &str) -> bool {
+fn has_address(snapshot: &ServedSnapshot, route: &str, address: &str) -> bool {
     let name = format!("httproute/shop/{route}/rule/0");
-    let mut assignments = snapshot.table.of(ResourceType::Endpoints).by_usual_name(&name);
+    let mut assignments = snapshot
+        .table
+        .of(ResourceType::Endpoints)
+        .with_usual_name(UsualName::of(&name));
     assignments.any(|assignment| may_mention(&assignment.body, address))
 }
 

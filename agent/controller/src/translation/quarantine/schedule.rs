@@ -11,6 +11,7 @@ use gateway_agent_support::program::waiting::sleep_until;
 use gateway_agent_xds::ledger::{Ledger, RoutingVersion};
 use gateway_agent_xds::trial::Trials;
 use gateway_pipeline::PipelineOutput;
+use gateway_xds::UsualName;
 use gateway_xds::table::{ResourceType, XdsResources};
 use tokio::task::JoinSet;
 use tracing::{error, warn};
@@ -342,6 +343,6 @@ impl SearchScheduler {
 
 /// The versions of a resource in `table`. The TCP and QUIC listeners of a port may have route configurations with one name.
 fn versions(table: &XdsResources, (kind, name): &(ResourceType, Arc<str>)) -> Vec<String> {
-    let namesakes = table.of(*kind).by_usual_name(name);
+    let namesakes = table.of(*kind).with_usual_name(UsualName::of(name));
     namesakes.map(|resource| resource.version_info()).collect()
 }

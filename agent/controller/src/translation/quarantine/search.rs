@@ -10,8 +10,8 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_pipeline::PipelineOutput;
 use gateway_resources::Resources;
 use gateway_translate::secrets::ca_bundle;
+use gateway_xds::PlainName;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
-use gateway_xds::without_hashes;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::bisection::{Bisection, ClosedPart, Culprits};
@@ -231,7 +231,7 @@ fn try_tls_objects(
     let secrets: Vec<&Resource> = table.of(ResourceType::Secret).iter().map(Arc::as_ref).collect();
     // The resource of a certificate is named after its Secret.
     let source = |secret: &Resource| {
-        let (namespace, name) = without_hashes(&secret.name).split_once('/')?;
+        let (namespace, name) = PlainName::of(&secret.name).as_str().split_once('/')?;
         let secret = objects
             .outcome
             .resources

@@ -12,8 +12,8 @@ use gateway_api::raw_object::RawKind;
 use gateway_envoy_process::nack_fields;
 use gateway_pipeline::{self as pipeline, PipelineOutput};
 use gateway_resources::Resources;
+use gateway_xds::PlainName;
 use gateway_xds::table::{ResourceType, XdsResources};
-use gateway_xds::without_hashes;
 
 use super::bisection::{BlameOrder, ClosedPart, Culprits, SelectionJudge, ServingState};
 use super::candidates::CandidateObject;
@@ -23,7 +23,7 @@ use super::entry::{QuarantinedObject, is_setting, replacement, spec_of};
 pub(super) type ResourceId = (ResourceType, String);
 
 pub(super) fn resource_id(kind: ResourceType, name: &str) -> ResourceId {
-    (kind, without_hashes(name).to_owned())
+    (kind, PlainName::of(name).as_str().to_owned())
 }
 
 /// Why a search has no result.

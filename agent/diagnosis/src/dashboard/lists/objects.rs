@@ -88,6 +88,8 @@ fn line(status: &GroupedStatus, row: &StatusRow) -> Markup {
         layer: _,
         why,
         code: finding_code,
+        causes: _,
+        more_errors: _,
     } = row;
     html! {
         tr role="row" {

@@ -28,6 +28,8 @@ impl SearchWords {
             layer: _,
             why,
             code,
+            causes: _,
+            more_errors: _,
         } = row;
         let text = format!(
             "{}/{} {parent} {why} {}",

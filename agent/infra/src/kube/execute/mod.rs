@@ -22,7 +22,7 @@ use super::live_objects::{FIELD_MANAGER, LiveObject, is_adoptable, is_owned_by_f
 use super::metrics::InfraMetrics;
 use super::owner::{self, DeletionVerdict};
 use super::{api_errors, replicas};
-use gateway_agent_support::telemetry::trace::Trace;
+use gateway_agent_support::telemetry::trace::SpanScope;
 
 /// The field manager that holds `spec.replicas` while ownership passes from us to an external scaler.
 const HAND_OVER_MANAGER: &str = "envoy-gateway-replicas";
@@ -85,7 +85,7 @@ pub(super) async fn execute_actions(
     context: ReconcileContext,
     fleet: Arc<str>,
     actions: Vec<Action>,
-    trace: Trace,
+    trace: SpanScope,
 ) -> ReconcileResult {
     let mut span = trace.span("infrastructure.apply", Instant::now());
     span.set_string("gateway.fleet", &fleet);

@@ -7,7 +7,7 @@ use std::time::Instant;
 use gateway_xds::table::{Resource, ResourceType};
 
 use super::listener::{NAME, PreloadChain, preload_chain, preload_listener};
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::protocol::filter_chain::{chains_beyond, is_udp};
 use crate::protocol::gate::BUSY_LIMIT;
 use crate::protocol::hold::{Hold, HoldReason};
@@ -132,7 +132,7 @@ impl Preload {
     }
 
     /// The holds on the changed listeners that need a route configuration or secret which the proxy may not keep for them.
-    pub(crate) fn holds(&mut self, proxy: &ProxyState, snapshot: &Snapshot) -> BTreeMap<Arc<str>, Hold> {
+    pub(crate) fn holds(&mut self, proxy: &ProxyState, snapshot: &ServedSnapshot) -> BTreeMap<Arc<str>, Hold> {
         let mut holds = BTreeMap::new();
         let Some(listeners) = proxy.types.get(&ResourceType::Listener) else {
             return holds;
@@ -177,7 +177,7 @@ impl Preload {
     }
 
     /// The held listeners that wait for the preload listener, or for what that has requested for them.
-    fn listeners_to_preload(&self, listeners: &TypeState, snapshot: &Snapshot) -> Vec<Arc<Resource>> {
+    fn listeners_to_preload(&self, listeners: &TypeState, snapshot: &ServedSnapshot) -> Vec<Arc<Resource>> {
         let mut waiting = Vec::new();
         for (name, hold) in &listeners.held {
             let is_loading = matches!(&self.phase, PreloadPhase::Loading(versions) if versions.contains_key(name));
@@ -206,7 +206,7 @@ fn start_delay_end(proxy: &ProxyState, since: Instant) -> Option<Instant> {
     is_incomplete.then_some(since + proxy.hold_limit)
 }
 
-fn listener_requests(listeners: &TypeState, listener: &Resource, snapshot: &Snapshot) -> ListenerRequests {
+fn listener_requests(listeners: &TypeState, listener: &Resource, snapshot: &ServedSnapshot) -> ListenerRequests {
     let mut requests = BTreeSet::new();
     for chain in preload_chains(listeners, listener, snapshot) {
         requests.extend(chain.requests);
@@ -228,13 +228,13 @@ fn listener_requests(listeners: &TypeState, listener: &Resource, snapshot: &Snap
 }
 
 /// A chain for each filter chain of `listener` that needs routes or secrets, and that the proxy's `listeners` don't have.
-fn preload_chains(listeners: &TypeState, listener: &Resource, snapshot: &Snapshot) -> Vec<PreloadChain> {
+fn preload_chains(listeners: &TypeState, listener: &Resource, snapshot: &ServedSnapshot) -> Vec<PreloadChain> {
     let older = listeners.known.sent(&listener.name);
     preload_chains_beyond(listener, older.map_or(&[], |older| &older.body), snapshot)
 }
 
 /// A chain for each filter chain of `listener` that needs routes or secrets, and that its `other` version doesn't have.
-fn preload_chains_beyond(listener: &Resource, other: &[u8], snapshot: &Snapshot) -> Vec<PreloadChain> {
+fn preload_chains_beyond(listener: &Resource, other: &[u8], snapshot: &ServedSnapshot) -> Vec<PreloadChain> {
     // The TCP listener beside a QUIC listener has the same secrets.
     let has_secrets = !is_udp(&listener.body);
     chains_beyond(&listener.body, other)

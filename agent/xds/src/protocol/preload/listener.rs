@@ -18,7 +18,7 @@ use hcm::scoped_routes::scope_key_builder::{FragmentBuilder, fragment_builder};
 use hcm::scoped_routes::{ConfigSpecifier, ScopeKeyBuilder};
 use prost::Message as _;
 
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::protocol::filter_chain::{manager_filter, manager_with_rds, with_distinct_matches};
 use crate::protocol::references::mentioned;
 
@@ -32,7 +32,7 @@ pub(super) struct PreloadChain {
 }
 
 /// The chain that requests what the `encoded` one does, if that is anything.
-pub(super) fn preload_chain(encoded: &[u8], has_secrets: bool, snapshot: &Snapshot) -> Option<PreloadChain> {
+pub(super) fn preload_chain(encoded: &[u8], has_secrets: bool, snapshot: &ServedSnapshot) -> Option<PreloadChain> {
     // The agent encoded it, so it decodes.
     let source = FilterChain::decode(encoded).ok()?;
     let mut chain = FilterChain::default();

@@ -8,7 +8,7 @@ use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
 
 use super::known::KnownResource;
 use super::type_state::{RetentionPhase, SentChange, TypeState, XdsVariant};
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::protocol::addresses::{AddressConflicts, address_conflicts};
 use crate::protocol::gate::PushGate;
 use crate::protocol::hold::{Hold, HoldReason};
@@ -26,7 +26,7 @@ impl TypeState {
     pub(crate) fn classify_dirty(
         &mut self,
         kind: ResourceType,
-        snapshot: &Snapshot,
+        snapshot: &ServedSnapshot,
         gate: &PushGate,
         variant: XdsVariant,
     ) -> ReadyChanges {

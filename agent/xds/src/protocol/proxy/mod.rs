@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use gateway_xds::UsualName;
 use gateway_xds::table::{ResourceType, ResourcesOfType};
-use gateway_xds::without_content_hash;
 
 use self::type_state::TypeState;
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 
 /// How long to wait after a reconnect for the proxy to report all its resources: it requests one type after another.
 pub(crate) const RESUME_PAUSE: Duration = Duration::from_secs(2);
@@ -22,7 +22,7 @@ pub(crate) struct ProxyState {
     /// The types that it has requested.
     pub(crate) types: BTreeMap<ResourceType, TypeState>,
     /// What it is to have: the published snapshot, with the metadata and the slots that this proxy needs.
-    pub(crate) snapshot: Option<Arc<Snapshot>>,
+    pub(crate) snapshot: Option<Arc<ServedSnapshot>>,
     /// When it reconnected with resources from an earlier stream, if it did.
     pub(crate) resumed_at: Option<Instant>,
     /// The longest drain time that it may have been started with.
@@ -49,7 +49,7 @@ impl ProxyState {
         let Some(clusters) = self.types.get(&ResourceType::Cluster) else {
             return false;
         };
-        let mut namesakes = clusters.known.all().by_usual_name(without_content_hash(cluster));
+        let mut namesakes = clusters.known.all().with_usual_name(UsualName::of(cluster));
         namesakes.any(|other| *other.name != *cluster)
     }
 

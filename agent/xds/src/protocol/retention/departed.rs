@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use gateway_xds::table::{ResourceType, ResourcesOfType, XdsResourceChange};
 
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::protocol::metadata::DRAIN_MARGIN;
 use crate::protocol::proxy::ProxyState;
 
@@ -30,7 +30,7 @@ impl DepartedResources {
     }
 
     /// Keeps what the proxy was to have, and what its next `snapshot` lacks.
-    pub(crate) fn note_removals(&mut self, proxy: &ProxyState, snapshot: &Snapshot) {
+    pub(crate) fn note_removals(&mut self, proxy: &ProxyState, snapshot: &ServedSnapshot) {
         for kind in [ResourceType::Endpoints, ResourceType::Secret] {
             let Some(old) = proxy.wanted(kind) else { return };
             for change in old.changes(snapshot.table.of(kind)) {

@@ -15,7 +15,7 @@ use envoy_types::pb::envoy::config::endpoint::v3::ClusterLoadAssignment;
 use envoy_types::pb::envoy::config::endpoint::v3::cluster_load_assignment::Policy;
 use envoy_types::pb::google::protobuf::Struct;
 use gateway_xds::table::{Resource, ResourceType};
-use gateway_xds::{can_be_rebuilt, without_content_hash};
+use gateway_xds::{UsualName, can_be_rebuilt};
 use prost::Message as _;
 
 use crate::protocol::proxy::ProxyState;
@@ -43,7 +43,7 @@ impl SharedGauges {
 
     /// Notes whether the retained cluster `name` can overwrite the gauges of its replacement.
     pub(crate) fn note_writer(&mut self, proxy: &ProxyState, name: &Arc<str>) {
-        let usual = without_content_hash(name);
+        let usual = UsualName::of(name).as_str();
         let clusters = proxy.types.get(&ResourceType::Cluster);
         let Some(retained) = clusters.and_then(|clusters| clusters.known.get(name)) else {
             return;
@@ -74,7 +74,7 @@ impl SharedGauges {
         self.writers.retain(|name| {
             let is_retained = clusters.retained.contains_key(name);
             if is_due || !is_retained {
-                self.stale.insert(without_content_hash(name).to_owned());
+                self.stale.insert(UsualName::of(name).as_str().to_owned());
             }
             is_retained
         });
@@ -92,7 +92,7 @@ impl SharedGauges {
         // A cluster without EDS has to be built again, which only an edit of it justifies.
         let mut clusters = Vec::new();
         for name in revived {
-            let usual = without_content_hash(&name);
+            let usual = UsualName::of(&name).as_str();
             if !proxy.has_namesake(&name) {
                 continue;
             }
@@ -118,7 +118,7 @@ impl SharedGauges {
 
 /// The snapshot's resource with this `usual` name, if the proxy has it.
 fn current<'p>(proxy: &'p ProxyState, kind: ResourceType, usual: &str) -> Option<&'p Resource> {
-    let wanted = proxy.wanted(kind)?.by_usual_name(usual).next()?;
+    let wanted = proxy.wanted(kind)?.with_usual_name(UsualName::of(usual)).next()?;
     let known = proxy.types.get(&kind)?.known.version(&wanted.name)?;
     (known == wanted.version).then_some(wanted)
 }

@@ -12,11 +12,11 @@ use gateway_xds::table::{Resource, ResourceType};
 
 use super::state::ProxySlots;
 use super::version;
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 
 impl ProxySlots {
     /// `snapshot` with the names that this proxy has for route configurations and their slots.
-    pub(in crate::protocol) fn with_renewals(&mut self, snapshot: Arc<Snapshot>) -> Arc<Snapshot> {
+    pub(in crate::protocol) fn with_renewals(&mut self, snapshot: Arc<ServedSnapshot>) -> Arc<ServedSnapshot> {
         self.renewals = latest_renewals(&snapshot.table, &self.route_names);
         // An undone change returns to the names of a listener that still drains.
         let published = snapshot.table.of(ResourceType::Route);

@@ -11,7 +11,7 @@ use gateway_xds::table::{Resource, ResourcesOfType};
 
 use super::pin::{KeyFreshness, SlotPin};
 use super::version;
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::protocol::hold::Hold;
 use crate::protocol::proxy::known::KnownResource;
 
@@ -41,7 +41,7 @@ pub(in crate::protocol) struct ProxySlots {
     pub(super) renewals: Renewals,
     pub(super) unlogged_renewals: Vec<Arc<str>>,
     /// What the proxy would get without its renewals.
-    pub(super) unrenewed: Option<Arc<Snapshot>>,
+    pub(super) unrenewed: Option<Arc<ServedSnapshot>>,
 }
 
 #[derive(Debug, Default)]

@@ -18,13 +18,13 @@ use envoy_types::pb::google::rpc::Status;
 use gateway_xds::message::decode::may_mention;
 use gateway_xds::message::encode::{encode, pack};
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
-use gateway_xds::{MetadataScope, WireCache, without_content_hash};
+use gateway_xds::{MetadataScope, UsualName, WireCache};
 use proptest::prelude::*;
 use prost::Message as _;
 
 use super::pin::SlotPin;
 use super::version;
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::fake_envoy::{FakeEnvoy, RETENTION};
 use crate::protocol::delta;
 use crate::protocol::hold::HoldReason;
@@ -110,7 +110,7 @@ fn listener(policy: Policy) -> Listener {
 }
 
 /// A fleet with one route that has `policy`, and with these other `clusters`.
-fn snapshot(policy: Policy, clusters: &[&str]) -> Arc<Snapshot> {
+fn snapshot(policy: Policy, clusters: &[&str]) -> Arc<ServedSnapshot> {
     let requirement = jwt::per_route_config::RequirementSpecifier::RequirementName("login".to_owned());
     let config = pack(&jwt::PerRouteConfig {
         requirement_specifier: Some(requirement),
@@ -141,7 +141,7 @@ fn snapshot(policy: Policy, clusters: &[&str]) -> Arc<Snapshot> {
     let mut wire = WireCache::default();
     wire.set_slot_inputs(Some(Arc::default()));
     let sent = wire.update_with(&Arc::new(table), MetadataScope::None, "").resources;
-    Arc::new(Snapshot::new(Arc::from("key"), sent, SystemTime::UNIX_EPOCH))
+    Arc::new(ServedSnapshot::new(Arc::from("key"), sent, SystemTime::UNIX_EPOCH))
 }
 
 /// The route configuration and the slots of an encoded listener.
@@ -199,7 +199,7 @@ impl Proxy {
     }
 
     /// Connects to an agent that knows nothing but `snapshot`. The routes are reported late, as by a busy proxy.
-    fn reconnect_to(&mut self, snapshot: Arc<Snapshot>) {
+    fn reconnect_to(&mut self, snapshot: Arc<ServedSnapshot>) {
         self.stream = XdsStream::new(self.stream.options);
         self.stream.supports_slots = true;
         self.stream.on_snapshot(snapshot);
@@ -340,7 +340,7 @@ impl Proxy {
 
     fn clusters(&self) -> Vec<&str> {
         let names = self.versions[&ResourceType::Cluster].keys();
-        names.map(|name| without_content_hash(name)).collect()
+        names.map(|name| UsualName::of(name).as_str()).collect()
     }
 
     /// Gives the slots the versions of a build that didn't mark them.

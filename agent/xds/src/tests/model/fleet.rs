@@ -11,14 +11,14 @@ use envoy_types::pb::envoy::extensions::filters::network::http_connection_manage
 use gateway_xds::message::encode::{encode, pack};
 use gateway_xds::message::json::from_json;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
-use gateway_xds::{MetadataScope, WireCache, without_hashes};
+use gateway_xds::{MetadataScope, PlainName, WireCache};
 use prost::Message as _;
 use rcgen::{CertifiedKey, KeyPair};
 use serde_json::{Map, Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::random::Random;
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::fake_envoy::proxy::resource::{UNDECODABLE, UNLOADABLE};
 
 /// The port of all endpoints.
@@ -111,7 +111,7 @@ impl Version {
 /// Builds the snapshot of each version once.
 #[derive(Default)]
 pub(super) struct Fleet {
-    snapshots: BTreeMap<(Version, bool), Arc<Snapshot>>,
+    snapshots: BTreeMap<(Version, bool), Arc<ServedSnapshot>>,
     /// By their JSON.
     resources: BTreeMap<String, Arc<Resource>>,
     /// By the version that has all types of filters.
@@ -120,7 +120,7 @@ pub(super) struct Fleet {
 }
 
 impl Fleet {
-    pub(super) fn snapshot(&mut self, version: Version, has_slots: bool) -> Arc<Snapshot> {
+    pub(super) fn snapshot(&mut self, version: Version, has_slots: bool) -> Arc<ServedSnapshot> {
         if let Some(snapshot) = self.snapshots.get(&(version, has_slots)) {
             return Arc::clone(snapshot);
         }
@@ -140,7 +140,7 @@ impl Fleet {
             let short = entry.or_insert_with(|| Arc::new(with_fewer_filter_types(listener)));
             wire.of_mut(ResourceType::Listener).insert(Arc::clone(short));
         }
-        let snapshot = Arc::new(Snapshot::new(
+        let snapshot = Arc::new(ServedSnapshot::new(
             Arc::from("infra/edge"),
             Arc::new(wire),
             SystemTime::UNIX_EPOCH,
@@ -156,7 +156,7 @@ fn resource(kind: ResourceType, mut json: Value) -> Resource {
         return from_json(kind, &json).unwrap();
     }
     let name: Arc<str> = json["name"].as_str().unwrap().into();
-    json["name"] = json!(without_hashes(&name));
+    json["name"] = json!(PlainName::of(&name).as_str());
     Resource {
         name,
         ..from_json(kind, &json).unwrap()

@@ -9,7 +9,7 @@ use envoy_types::pb::envoy::config::route::v3::RouteConfiguration;
 use envoy_types::pb::envoy::config::route::v3::route::Action;
 use envoy_types::pb::envoy::config::route::v3::route_action::ClusterSpecifier;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_filter::ConfigType;
-use gateway_xds::without_hashes;
+use gateway_xds::PlainName;
 use memchr::memmem::find_iter;
 use prost::Message as _;
 
@@ -47,13 +47,13 @@ struct Filter {
 }
 
 /// What was read from resources, by their addresses. The library keeps them alive.
-type Memo<T> = BTreeMap<*const Received, Rc<T>>;
+type ReadCache<T> = BTreeMap<*const Received, Rc<T>>;
 
 #[derive(Default)]
 pub(super) struct ServingCheck {
-    managers: Memo<Manager>,
-    routes: Memo<Vec<Route>>,
-    filters: Memo<Filter>,
+    managers: ReadCache<Manager>,
+    routes: ReadCache<Vec<Route>>,
+    filters: ReadCache<Filter>,
 }
 
 impl ServingCheck {
@@ -65,7 +65,7 @@ impl ServingCheck {
             check_secrets(proxy, listener)?;
             let manager = read(&mut self.managers, listener, read_manager);
             if listener.name.ends_with("/http") {
-                http_names.extend([&*listener.name, without_hashes(&manager.route_config)].map(str::to_owned));
+                http_names.extend([&*listener.name, PlainName::of(&manager.route_config).as_str()].map(str::to_owned));
             }
             if http_names.len() > 1 {
                 return fault("a port drains for its name", format!("{http_names:?}"));
@@ -134,8 +134,8 @@ fn check_secrets(proxy: &Proxy, user: &Received) -> Result<(), Fault> {
     Ok(())
 }
 
-fn read<T>(memo: &mut Memo<T>, resource: &Arc<Received>, reader: fn(&[u8]) -> T) -> Rc<T> {
-    let entry = memo.entry(Arc::as_ptr(resource));
+fn read<T>(cache: &mut ReadCache<T>, resource: &Arc<Received>, reader: fn(&[u8]) -> T) -> Rc<T> {
+    let entry = cache.entry(Arc::as_ptr(resource));
     Rc::clone(entry.or_insert_with(|| Rc::new(reader(&resource.body))))
 }
 

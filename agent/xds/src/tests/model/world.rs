@@ -13,7 +13,7 @@ use super::server;
 use super::serving::{Fault, ServingCheck, fault};
 use super::step::Step;
 use super::trials::{SentTrials, TrialKind};
-use crate::cache::Snapshot;
+use crate::cache::ServedSnapshot;
 use crate::fake_envoy::HOLD_LIMIT;
 use crate::fake_envoy::proxy::resource::{Kind, Library};
 use crate::fake_envoy::proxy::state::{Proxy, Timing};
@@ -47,7 +47,7 @@ pub(super) struct World<'s> {
     stream: XdsStream,
     trials: SentTrials,
     /// What the stream was last given.
-    snapshot: Option<Arc<Snapshot>>,
+    snapshot: Option<Arc<ServedSnapshot>>,
     requests: VecDeque<DeltaDiscoveryRequest>,
     /// Each with the time at which it was sent.
     responses: VecDeque<(Instant, DeltaDiscoveryResponse)>,

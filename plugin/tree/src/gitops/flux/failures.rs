@@ -199,13 +199,13 @@ impl<'r> KustomizationChecks<'r> {
                 } else {
                     Severity::Warning
                 };
-                let finding = UNDEFINED_VARIABLE.found(object(), cause).fix(fix);
+                let finding = UNDEFINED_VARIABLE.finding(object(), cause).fix(fix);
                 Some((name, Finding { severity, ..finding }))
             }
             ProblemKind::Syntax(text) => {
                 let cause = format!("Flux fails on {kustomization}, because it can't parse `{text}`");
                 let fix = "write a default as `${NAME:=VALUE}`, and literal text as `$${…}`";
-                Some((text, BUILD_FAILS.found(object(), cause).fix(fix)))
+                Some((text, BUILD_FAILS.finding(object(), cause).fix(fix)))
             }
             ProblemKind::InvalidYaml(name) => {
                 let cause = format!(
@@ -213,7 +213,7 @@ impl<'r> KustomizationChecks<'r> {
                      doesn't allow its first character there"
                 );
                 let fix = "move that character out of the variable, as in `*.${DOMAIN}`";
-                Some((name, BUILD_FAILS.found(object(), cause).fix(fix)))
+                Some((name, BUILD_FAILS.finding(object(), cause).fix(fix)))
             }
             ProblemKind::NotReplaced { .. } | ProblemKind::NotEvaluated(_) | ProblemKind::AssumedDefault(_) => None,
         }
@@ -244,14 +244,14 @@ impl<'r> KustomizationChecks<'r> {
         let cause = format!("the variable {name} has no value, so {effect}");
         let fix =
             format!("define it in `spec.postBuild` of {kustomization}, or write `$${{{name}}}` for the literal text");
-        let finding = UNDEFINED_VARIABLE.found(document.reported_at(path), cause).fix(fix);
+        let finding = UNDEFINED_VARIABLE.finding(document.reported_at(path), cause).fix(fix);
         Some(Finding { severity, ..finding })
     }
 
     /// An error at the field `path` of the Kustomization.
     fn failure(&self, why: &str, path: &str) -> Finding {
         let cause = format!("Flux fails on it, because {why}");
-        BUILD_FAILS.found(self.kustomization.reported_at(path), cause)
+        BUILD_FAILS.finding(self.kustomization.reported_at(path), cause)
     }
 
     /// Adds the findings to `content`, if the Kustomization deploys anything that routes.

@@ -284,7 +284,7 @@ impl<'a> ReleaseReader<'a> {
             return None;
         }
         let object = document.reported_at(path);
-        let finding = BUILD_FAILS.found(object, format!("Flux fails on it, because {why}"));
+        let finding = BUILD_FAILS.finding(object, format!("Flux fails on it, because {why}"));
         Some(finding.fix("correct `valuesKey`, add the key, or set `optional: true`"))
     }
 }

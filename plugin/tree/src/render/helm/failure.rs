@@ -116,6 +116,6 @@ pub(super) fn finding(
     let fix = "correct the chart or its values. `helm template` shows the whole error";
     Some(Finding {
         severity,
-        ..BUILD_FAILS.found(object, cause).fix(fix)
+        ..BUILD_FAILS.finding(object, cause).fix(fix)
     })
 }

@@ -210,7 +210,7 @@ impl KustomizeJob {
         };
         Some(Finding {
             severity,
-            ..BUILD_FAILS.found(object, cause).fix(BUILD_FAILS.fix)
+            ..BUILD_FAILS.finding(object, cause).fix(BUILD_FAILS.fix)
         })
     }
 

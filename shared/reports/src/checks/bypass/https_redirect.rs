@@ -71,10 +71,10 @@ fn has_https_for(
 
 /// The HTTPS redirect that matches the requests of `rule` too, unless it takes precedence.
 fn bypassed_redirect(rule: &ServedRule<'_>, ir_key: &str) -> Option<Arc<HttpRoute>> {
-    let memo = &rule.context.memo;
+    let indexes = &rule.context.indexes;
     let ir_name: &str = &rule.listener.ir_name;
     let listener = rule.context.http_listener(ir_key, ir_name)?;
-    let redirects = memo.get(ir_name, || {
+    let redirects = indexes.https_redirects.get(ir_name, || {
         routes_by_host(listener, |route| redirects_to_https(route).then(String::new))
     });
     if redirects.is_empty() {
@@ -85,7 +85,7 @@ fn bypassed_redirect(rule: &ServedRule<'_>, ir_key: &str) -> Option<Arc<HttpRout
     let mut hosts = domains.iter().filter_map(|domain| redirects.get(domain.as_str()));
     let redirect = hosts.find_map(|routes| first_of(&routes.groups_for("", path)))?;
 
-    let ranks = memo.get(ir_name, || {
+    let ranks = indexes.route_ranks.get(ir_name, || {
         let mut ranks: FxHashMap<(Arc<str>, Arc<str>), usize> = FxHashMap::default();
         for (rank, route) in listener.routes.iter().enumerate() {
             ranks

@@ -25,6 +25,7 @@ use serde_json::json;
 use super::paths::{forwards, has_conditions, literal_path};
 use crate::facts::ExplainContext;
 use crate::indexes::host_routes::{first_of, prefixes_of, routes_by_host};
+use crate::indexes::values::OpenPrefixes;
 use crate::traffic::rule::ServedRule;
 
 /// The problems for the protected rules of `route` under `parent`, in the fleet `ir_key`.
@@ -75,15 +76,6 @@ fn rule_problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
     problems
 }
 
-/// The ranks of the routes of one hostname that reach one backend without credentials.
-#[derive(Default)]
-struct OpenPrefixes {
-    /// The first route with each path prefix.
-    by_prefix: BTreeMap<String, usize>,
-    /// Those of the first three prefixes. One of these is neither the root nor a given path.
-    first: Vec<usize>,
-}
-
 /// The [`OpenPrefixes`] of `listener`, by hostname and backend.
 fn open_prefixes(
     context: &ExplainContext<'_>,
@@ -109,14 +101,15 @@ fn open_prefixes(
 }
 
 /// The routes of the hostname of `rule` that reach one of its backends without credentials, in order of precedence.
-/// Only those are included that can be the first to take another spelling of its path.
+/// Only the routes are included that can be the first to take another spelling of its path.
 fn open_routes<'l>(rule: &ServedRule<'_>, ir_key: &str, listener: &'l HttpListener) -> Vec<&'l HttpRoute> {
     let (Some(destination), None) = (&rule.ir.destination, &rule.ir.redirect) else {
         return Vec::new();
     };
     let context = rule.context;
     let open = context
-        .memo
+        .indexes
+        .open_prefixes
         .get(listener.core.name.as_str(), || open_prefixes(context, ir_key, listener));
     let path = literal_path(rule.ir).unwrap_or("/");
     let mut ranks: BTreeSet<usize> = BTreeSet::new();
@@ -132,11 +125,15 @@ fn open_routes<'l>(rule: &ServedRule<'_>, ir_key: &str, listener: &'l HttpListen
 
 /// Whether the route that takes the path of `rule` at another listener is open; `None` if no route has `hostname`.
 fn is_first_route_open(rule: &ServedRule<'_>, ir_key: &str, listener: &HttpListener, hostname: &str) -> Option<bool> {
-    let by_host = rule.context.memo.get(listener.core.name.as_str(), || {
-        routes_by_host(listener, |route| {
-            Some(format!("{}{}", pattern_of(route), conditions_of(route)))
-        })
-    });
+    let by_host = rule
+        .context
+        .indexes
+        .routes_by_conditions
+        .get(listener.core.name.as_str(), || {
+            routes_by_host(listener, |route| {
+                Some(format!("{}{}", pattern_of(route), conditions_of(route)))
+            })
+        });
     let routes = by_host.get(hostname)?;
 
     // A route takes the rule's requests if it covers the path, and has the same conditions or none.

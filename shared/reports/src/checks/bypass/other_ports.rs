@@ -48,7 +48,7 @@ fn serving_listeners<'c>(
     let Some(xds) = context.outcome.translation.xds.get(ir_key) else {
         return by_port;
     };
-    let by_hostname = context.memo.get(ir_key, || {
+    let by_hostname = context.indexes.listeners_by_hostname.get(ir_key, || {
         let mut by_hostname: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for (position, listener) in xds.http.iter().enumerate() {
             for hostname in &listener.hostnames {

@@ -24,16 +24,20 @@ pub(crate) fn problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
     let Some(listener) = rule.context.http_listener(ir_key, &rule.listener.ir_name) else {
         return Vec::new();
     };
-    let recomputing = rule.context.memo.get(listener.core.name.as_str(), || {
-        let mut by_host: BTreeMap<Arc<str>, Vec<Arc<HttpRoute>>> = BTreeMap::new();
-        for route in listener.routes.iter().filter(|route| recomputes(route)) {
+    let recomputing = rule
+        .context
+        .indexes
+        .recomputing_routes
+        .get(listener.core.name.as_str(), || {
+            let mut by_host: BTreeMap<Arc<str>, Vec<Arc<HttpRoute>>> = BTreeMap::new();
+            for route in listener.routes.iter().filter(|route| recomputes(route)) {
+                by_host
+                    .entry(Arc::clone(&route.hostname))
+                    .or_default()
+                    .push(Arc::clone(route));
+            }
             by_host
-                .entry(Arc::clone(&route.hostname))
-                .or_default()
-                .push(Arc::clone(route));
-        }
-        by_host
-    });
+        });
     let mut problems = Vec::new();
     let mut reported = Vec::new();
     for first in recomputing.get(&rule.ir.hostname).into_iter().flatten() {

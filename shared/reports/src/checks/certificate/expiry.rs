@@ -67,7 +67,7 @@ pub(crate) fn listener_problems(
         return Vec::new();
     };
     // Each Route of the listener reports them.
-    let problems = context.memo.get(&listener.ir_name, || {
+    let problems = context.indexes.expiry_of_listeners.get(&listener.ir_name, || {
         let owner = context.subject(listener.parent.kind.kind(), &listener.parent.key);
         tls_problems(context, tls, Role::ClientCa, &owner)
     });
@@ -114,7 +114,7 @@ pub(crate) fn holder_problems(
     }
 
     // Only its use shows whether it is served, and whether another CA replaces it.
-    let by_holder = context.memo.once(|| problems_by_holder(context));
+    let by_holder = context.indexes.expiry_of_holders.once(|| problems_by_holder(context));
     by_holder.get(subject).cloned().unwrap_or_default()
 }
 
@@ -225,7 +225,10 @@ fn values(object: &AnyObject) -> Vec<&[u8]> {
 /// The object in use that has the `expiring` CA, if the caller may see it. A bundle doesn't record its sources, so one
 /// in `namespace` is preferred.
 fn ca_holder(context: &ExplainContext<'_>, expiring: &ExpiringCertificate, namespace: &str) -> Option<ReportedObject> {
-    let holders = context.memo.once(|| certificate_holders(context));
+    let holders = context
+        .indexes
+        .certificate_holders
+        .once(|| certificate_holders(context));
     let fingerprint = &expiring.certificate.fingerprint;
     let in_namespace = holders.get(&(fingerprint.clone(), Some(Arc::from(namespace))));
     let (kind, key) = in_namespace.or_else(|| holders.get(&(fingerprint.clone(), None)))?;

@@ -2,7 +2,6 @@
 
 pub(crate) mod expiry;
 
-use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use gateway_api::gateway_api::gateway::listener::ProtocolType;
@@ -14,16 +13,11 @@ use gateway_translate::decision::ParentDecision;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
 use crate::facts::ExplainContext;
+use crate::indexes::values::CertificateNames;
 
 /// Whether `listener` terminates TLS, for HTTP or for TCP.
 pub(super) fn terminates_tls(listener: &ListenerContext) -> bool {
     listener.listener.protocol == ProtocolType::Https || listener.terminates_tls()
-}
-
-/// The names in the certificates of one listener.
-struct CertificateNames {
-    in_order: Vec<String>,
-    sorted: BTreeSet<String>,
 }
 
 impl CertificateNames {
@@ -35,7 +29,10 @@ impl CertificateNames {
 
 /// The names of the listener's certificates; `None` if it presents none, or one can't be read.
 fn certificate_names(context: &ExplainContext<'_>, listener: &ListenerContext) -> Rc<Option<CertificateNames>> {
-    context.memo.get(&listener.ir_name, || read_names(context, listener))
+    context
+        .indexes
+        .listener_certificate_names
+        .get(&listener.ir_name, || read_names(context, listener))
 }
 
 fn read_names(context: &ExplainContext<'_>, listener: &ListenerContext) -> Option<CertificateNames> {

@@ -468,7 +468,7 @@ fn summary(problems: &[Problem]) -> String {
         0 => String::new(),
         number => format!(", and {number} more"),
     };
-    match &first.refers_to {
+    match first.visible_referent() {
         Some(referent) => format!("{title}: {referent}{more}"),
         None => format!("{title}{more}"),
     }
@@ -484,7 +484,13 @@ fn lowercase_first(text: &str) -> String {
 
 /// Summarizes the IR of whole fleets: the number of listeners and routes.
 pub(crate) fn describe_fleets(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> String {
-    let described = |ir_key: &Arc<str>| context.memo.get(ir_key, || describe_fleet(context, ir_key)).to_string();
+    let described = |ir_key: &Arc<str>| {
+        context
+            .indexes
+            .fleet_descriptions
+            .get(ir_key, || describe_fleet(context, ir_key))
+            .to_string()
+    };
     list(ir_keys.iter().map(described), "and")
 }
 

@@ -168,7 +168,7 @@ fn routes_with_problems(
 ) -> BTreeSet<RouteId> {
     let kinds = [ParentKind::Gateway, ParentKind::ListenerSet];
     if let Some(kind) = kinds.into_iter().find(|kind| kind.kind() == parent.kind) {
-        let by_parent = context.memo.once(|| {
+        let by_parent = context.indexes.failing_routes_by_parent.once(|| {
             let mut by_parent: BTreeMap<Parent, BTreeSet<RouteId>> = BTreeMap::new();
             for id in rule_problems(context).keys() {
                 let route = context.outcome.translation.routes.get(id);
@@ -184,7 +184,7 @@ fn routes_with_problems(
         return by_parent.get(&Parent { kind, key }).cloned().unwrap_or_default();
     }
 
-    let by_fleet = context.memo.once(|| {
+    let by_fleet = context.indexes.failing_routes_by_fleet.once(|| {
         let mut by_fleet: BTreeMap<Arc<str>, BTreeSet<RouteId>> = BTreeMap::new();
         for (id, problems) in rule_problems(context) {
             for found in problems {

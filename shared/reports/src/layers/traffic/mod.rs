@@ -21,7 +21,7 @@ use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::report::{LayerName, ReportedObject, Severity};
 use gateway_findings::words::{count, list};
 use gateway_ir::destination::BackendCluster;
-use gateway_xds::without_hashes;
+use gateway_xds::PlainName;
 
 use super::delivery::{has_other_version, proxies};
 use super::snapshot::why_never_published;
@@ -29,26 +29,15 @@ use super::{endpoints, processes, rollout};
 use crate::facts::ExplainContext;
 use crate::facts::index::XdsIndex;
 use crate::facts::suppression::acknowledged_problems;
-use crate::indexes::memo::address_of;
-use crate::indexes::resource_sets::{ResourceSet, ResourceSets};
+use crate::indexes::generated::ResourceSet;
+use crate::indexes::resource_sets::ResourceSets;
+use crate::indexes::values::{LoadedNames, ProxyId, ResourceHealth};
 use crate::root_cause::blame_fleet;
 use crate::starting;
 use crate::traffic::{listeners, waiting};
 
 /// The most problems with one code that a proxy gives an object whose resources are also those of other objects.
 const MAX_COMMON_PROBLEMS: usize = 20;
-
-/// What connected proxies show about some resources. It is the same for all objects of one kind that have them.
-#[derive(Default)]
-struct ProxyState {
-    problems: Vec<Problem>,
-    /// Why a part of the evidence is missing.
-    unknown_reasons: Vec<String>,
-    queried: usize,
-    not_queried: usize,
-    in_flight: u64,
-    queued: u64,
-}
 
 /// What the proxies of all fleets show about an object's resources.
 #[derive(Default)]
@@ -66,7 +55,7 @@ struct ProxyObservations<'a> {
     access_notes: Vec<String>,
     /// The requests at the object's clusters that haven't ended, without the clusters of several Routes.
     in_flight: u64,
-    /// Those that wait for a connection.
+    /// How many requests wait for a connection.
     queued: u64,
     /// Why the proxies' restarts are unknown, if they are.
     unread_processes: Option<&'a str>,
@@ -199,8 +188,9 @@ impl<'a> ProxyObservations<'a> {
             ..
         } = *fleet;
         let state = generated
-            .memo
-            .get(subject.kind.as_str(), || ProxyState::new(fleet, proxies));
+            .indexes
+            .health
+            .get(subject.kind.as_str(), || ResourceHealth::new(fleet, proxies));
         for problem in &state.problems {
             self.problems.push(Problem {
                 object: subject.clone(),
@@ -270,7 +260,8 @@ impl<'a> ProxyObservations<'a> {
         let has_request_endpoints = |(ir_key, generated): (&Arc<str>, &Rc<ResourceSet>)| {
             let mut clusters = generated.clusters.iter();
             *generated
-                .memo
+                .indexes
+                .finds_endpoint_per_request
                 .once(|| clusters.any(|name| context.finds_endpoint_per_request(ir_key, name)))
         };
         let healthy = count_healthy_endpoints(context, subject, provenance);
@@ -296,18 +287,22 @@ fn count_healthy_endpoints(context: &ExplainContext<'_>, subject: &ReportedObjec
         addresses.len()
     };
     match provenance.values().next() {
-        Some(only) if provenance.len() == 1 && only.is_common => *only.memo.get(subject.kind.as_str(), count_distinct),
+        Some(only) if provenance.len() == 1 && only.is_common => *only
+            .indexes
+            .healthy_endpoints
+            .get(subject.kind.as_str(), count_distinct),
         _ => count_distinct(),
     }
 }
 
-impl ProxyState {
+impl ResourceHealth {
     /// The state of the `proxies` of one fleet. Its problems are on the subject of `fleet`.
     fn new(fleet: &FleetResources<'_>, proxies: &[ProxyFacts]) -> Self {
         let mut state = Self::default();
-        for proxy in proxies.iter().filter(|proxy| proxy.connected) {
+        for (position, proxy) in proxies.iter().enumerate().filter(|(_, proxy)| proxy.connected) {
+            let id = ProxyId::new(fleet.ir_key, position);
             match &proxy.admin {
-                Some(MaybeKnown::Is(admin)) => state.add_proxy(fleet, proxy, admin),
+                Some(MaybeKnown::Is(admin)) => state.add_proxy(fleet, &id, proxy, admin),
                 Some(MaybeKnown::Unknown(reason)) => state.unknown_reasons.push(format!("{}: {reason}", proxy.node)),
                 None => state.not_queried += 1,
             }
@@ -316,9 +311,9 @@ impl ProxyState {
     }
 
     /// Records the `admin` data of `proxy`.
-    fn add_proxy(&mut self, fleet: &FleetResources<'_>, proxy: &ProxyFacts, admin: &AdminFacts) {
+    fn add_proxy(&mut self, fleet: &FleetResources<'_>, id: &ProxyId, proxy: &ProxyFacts, admin: &AdminFacts) {
         self.queried += 1;
-        let mut problems = fleet.proxy_problems(&proxy.node, admin);
+        let mut problems = fleet.proxy_problems(id, &proxy.node, admin);
         let is_unloaded = |problem: &Problem| problem.code == catalogue::NOT_LOADED;
         // That version may serve the same requests with resources of other names.
         if problems.iter().any(is_unloaded)
@@ -373,14 +368,6 @@ fn first_of_each_code(problems: Vec<Problem>) -> Vec<Problem> {
     kept
 }
 
-/// The names of the listeners and route configurations that a proxy serves.
-struct LoadedNames {
-    listeners: BTreeSet<String>,
-    routes: BTreeSet<String>,
-    /// The `routes` without their hashes.
-    plain_routes: BTreeSet<String>,
-}
-
 impl LoadedNames {
     fn new(admin: &AdminFacts) -> Self {
         Self {
@@ -389,7 +376,7 @@ impl LoadedNames {
             plain_routes: admin
                 .routes
                 .iter()
-                .map(|name| without_hashes(name).to_owned())
+                .map(|name| PlainName::of(name).as_str().to_owned())
                 .collect(),
         }
     }
@@ -446,7 +433,8 @@ impl<'a> FleetResources<'a> {
         };
         let of_kind = self
             .generated
-            .memo
+            .indexes
+            .service_problems
             .get(nameless.kind.as_str(), || of_subject(&nameless));
         let mut problems = Result::clone(&of_kind)?;
         for problem in problems.iter_mut().filter(|problem| problem.object.name.is_empty()) {
@@ -504,9 +492,9 @@ impl<'a> FleetResources<'a> {
     }
 
     /// Problems for the resources that aren't ready at the proxy `node`.
-    fn proxy_problems(&self, node: &str, admin: &AdminFacts) -> Vec<Problem> {
+    fn proxy_problems(&self, id: &ProxyId, node: &str, admin: &AdminFacts) -> Vec<Problem> {
         let mut problems = Vec::new();
-        for (definition, cause) in self.resource_problems(admin) {
+        for (definition, cause) in self.resource_problems(id, admin) {
             problems.push(
                 definition
                     .problem(self.subject.clone(), cause)
@@ -529,11 +517,11 @@ impl<'a> FleetResources<'a> {
                 }
             }
         }
-        waiting::with_causes(self.context, self.ir_key, self.generated, node, admin, problems)
+        waiting::with_causes(self.context, id, self.generated, node, admin, problems)
     }
 
     /// The listeners, route configurations and clusters that a proxy doesn't serve.
-    fn resource_problems(&self, admin: &AdminFacts) -> Vec<ResourceProblem> {
+    fn resource_problems(&self, id: &ProxyId, admin: &AdminFacts) -> Vec<ResourceProblem> {
         let AdminFacts {
             asked_at: _,
             active_listeners: _,
@@ -551,7 +539,7 @@ impl<'a> FleetResources<'a> {
             counters: _,
         } = admin;
 
-        let loaded = self.context.memo.get(&address_of(admin), || LoadedNames::new(admin));
+        let loaded = self.context.indexes.loaded_names.get(id, || LoadedNames::new(admin));
         let mut problems = Vec::new();
         for name in &self.generated.listeners {
             if !loaded.listeners.contains(name) {
@@ -577,11 +565,11 @@ impl<'a> FleetResources<'a> {
         older_routes: &BTreeSet<String>,
     ) -> Option<ResourceProblem> {
         // With filter slots, a proxy knows it by its plain name.
-        if loaded.routes.contains(name) || loaded.routes.contains(without_hashes(name)) {
+        if loaded.routes.contains(name) || loaded.routes.contains(PlainName::of(name).as_str()) {
             return None;
         }
         // The older routes keep serving, and the delivery layer reports what delays the new ones.
-        let name = without_hashes(name);
+        let name = PlainName::of(name).as_str();
         let has_older_version = loaded.plain_routes.contains(name);
         if has_older_version && self.generated.routes.is_subset(older_routes) {
             return None;

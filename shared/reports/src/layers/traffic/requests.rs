@@ -160,7 +160,7 @@ fn problems_that_blame(
     provenance: &ResourceSets,
 ) -> Vec<Problem> {
     let all = rule_problems(context);
-    let by_object = context.memo.once(|| {
+    let by_object = context.indexes.problems_by_blamed_object.once(|| {
         let mut by_object: BTreeMap<KindAndKey, BTreeSet<(RouteId, usize)>> = BTreeMap::new();
         for (route, of_route) in all {
             for (position, found) in of_route.iter().enumerate() {

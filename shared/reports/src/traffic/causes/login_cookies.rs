@@ -80,7 +80,10 @@ fn encrypting_policy(rule: &ServedRule<'_>, cookie: &str) -> Option<ReportedObje
     let context = rule.context;
     let mut fleets = rule.route.parents.iter().filter_map(ParentDecision::ir_key);
     let ir_key = fleets.find(|ir_key| context.http_listener(ir_key, &rule.listener.ir_name).is_some())?;
-    let writers = context.memo.get(&**ir_key, || cookie_writers(context, ir_key));
+    let writers = context
+        .indexes
+        .cookie_writers
+        .get(&**ir_key, || cookie_writers(context, ir_key));
 
     for scope in cookie_scopes(&rule.ir.hostname) {
         if let Some(route) = writers.get(&(cookie.to_owned(), scope)) {

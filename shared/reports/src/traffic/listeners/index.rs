@@ -1,6 +1,6 @@
 //! Finds the traffic of the listeners that concern one object.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -10,25 +10,14 @@ use gateway_findings::report::ReportedObject;
 use super::all_traffic;
 use crate::facts::ExplainContext;
 use crate::facts::traffic::ListenerTraffic;
-
-/// Positions in [`all_traffic`].
-type Positions<K> = BTreeMap<K, BTreeSet<usize>>;
-
-#[derive(Default)]
-struct TrafficIndex {
-    by_listener: Positions<Arc<str>>,
-    by_fleet: Positions<Arc<str>>,
-    with_notes_by_fleet: Positions<Arc<str>>,
-    by_parent: Positions<KindAndKey>,
-    by_blamed_object: Positions<KindAndKey>,
-}
+use crate::indexes::values::{Positions, TrafficIndex};
 
 fn id_of(object: &ReportedObject) -> KindAndKey {
     (object.kind.clone(), object.object_key())
 }
 
 fn index(context: &ExplainContext<'_>) -> Rc<TrafficIndex> {
-    context.memo.once(|| {
+    context.indexes.listener_traffic.once(|| {
         let mut index = TrafficIndex::default();
         for (position, traffic) in all_traffic(context).iter().enumerate() {
             for name in &traffic.listeners {

@@ -33,6 +33,7 @@ use super::questions::earlier_configuration::BlamedRequests;
 use super::{causes, events, history, stages};
 use crate::facts::ExplainContext;
 use crate::facts::traffic::ListenerTraffic;
+use crate::indexes::values::PortListeners;
 
 /// How long after the deletion of a Route its requests may begin to match none, in milliseconds.
 const AFTER_DELETION: u64 = 60_000;
@@ -145,7 +146,7 @@ fn logged_listener(name: &str) -> Option<ListenerId<'_>> {
         return Some(ListenerId {
             counts_connections: false,
             port: 0,
-            chain: "",
+            scope: ListenerScope::NoChain,
         });
     }
     ListenerId::parse(name)
@@ -168,22 +169,9 @@ fn successes_of<'g>(groups: impl Iterator<Item = &'g ListenerCounts<'g>>) -> Suc
     successes
 }
 
-/// The positions of the IR listeners on one port.
-#[derive(Default)]
-struct PortListeners {
-    http: Vec<usize>,
-    /// The HTTP listeners without TLS. They share a filter chain.
-    plain_http: Vec<usize>,
-    tcp: Vec<usize>,
-    /// The TCP listeners, by the names of their routes. Each of those has a filter chain.
-    tcp_by_route: BTreeMap<String, Vec<usize>>,
-    /// Whether one of them rejects connections without a PROXY header.
-    requires_proxy_header: bool,
-}
-
 /// The listeners of `xds`, which is the IR of the fleet `ir_key`, by port. Port 0 has all HTTP listeners.
 fn listeners_by_port(context: &ExplainContext<'_>, ir_key: &str, xds: &Xds) -> Rc<BTreeMap<u32, PortListeners>> {
-    context.memo.get(ir_key, || {
+    context.indexes.listeners_by_port.get(ir_key, || {
         let mut by_port: BTreeMap<u32, PortListeners> = BTreeMap::new();
         for (position, listener) in xds.http.iter().enumerate() {
             for port in BTreeSet::from([0, listener.core.port]) {
@@ -230,7 +218,7 @@ fn ir_listeners<'f>(
     };
     let mut http: BTreeSet<usize> = on_port.plain_http.iter().copied().collect();
     let mut tcp: BTreeSet<usize> = BTreeSet::new();
-    match id.scope() {
+    match id.scope {
         ListenerScope::NoChain => {
             http.extend(&on_port.http);
             tcp.extend(&on_port.tcp);
@@ -321,10 +309,10 @@ fn envoy_names(
     let whole_port = ListenerId {
         counts_connections: true,
         port: u16::try_from(listener.port).ok()?,
-        chain: "",
+        scope: ListenerScope::NoChain,
     };
     let key = (Arc::clone(ir_key), listener.port, listener.external_port);
-    Some(context.memo.get(&key, || {
+    Some(context.indexes.envoy_listener_names.get(&key, || {
         let on_port = ir_listeners(context, ir_key, xds, whole_port);
         let mut names: BTreeSet<String> = on_port.iter().map(|core| core.name.clone()).collect();
         names.insert(format!("tcp-{}", listener.external_port));

@@ -1,7 +1,7 @@
 //! The formats of the log's entries, and their parsers. Only the last field of a format can contain spaces.
 
 use super::replaced::ReplacedResponse;
-use crate::table::hashed_name::without_content_hash;
+use crate::table::hashed_name::UsualName;
 
 /// The name of the route for other listeners' names. It can't collide: names of routes made from objects have slashes.
 pub const MISDIRECTED_ROUTE: &str = "misdirected";
@@ -197,7 +197,7 @@ impl<'l> RequestLogLine<'l> {
             flags: next()?,
             milliseconds: next()?.parse().unwrap_or_default(),
             route: next()?,
-            cluster: without_content_hash(next()?),
+            cluster: UsualName::of(next()?).as_str(),
             endpoint: next()?,
             details: next()?,
             reason: next()?,
@@ -280,7 +280,7 @@ impl<'l> ConnectionLine<'l> {
             milliseconds: next()?.parse().unwrap_or_default(),
             received: next()?.parse().unwrap_or_default(),
             sent: next()?.parse().unwrap_or_default(),
-            cluster: without_content_hash(next()?),
+            cluster: UsualName::of(next()?).as_str(),
             endpoint: next()?,
             terminates_tls: !next()?.is_empty(),
             has_handshake: !next()?.is_empty(),

@@ -3,7 +3,7 @@
 //! Envoy selects the page's route before it logs the request, and overwrites the response code details. It then logs the
 //! page as a second request. So the override first saves the original fields in a request header, which both entries have.
 
-use crate::table::hashed_name::without_content_hash;
+use crate::table::hashed_name::UsualName;
 
 /// The header. Envoy removes this one from every client's request, so a client can't forge an entry of another Route.
 pub(crate) const REPLACED_HEADER: &str = "x-envoy-ip-tags";
@@ -31,7 +31,7 @@ impl<'l> ReplacedResponse<'l> {
         Some(Self {
             was_request_complete: !fields.next()?.is_empty(),
             route: fields.next()?,
-            cluster: without_content_hash(fields.next()?),
+            cluster: UsualName::of(fields.next()?).as_str(),
             details: fields.next()?,
         })
     }

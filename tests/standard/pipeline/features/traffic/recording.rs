@@ -370,7 +370,10 @@ pub(super) fn problems_in(live: &LiveEvidence, pipeline: &Pipeline) -> Vec<Findi
         .values()
         .flatten()
         .map(|found| found.finding.clone());
-    findings.filter(|finding| finding.severity != Severity::Info).collect()
+    findings
+        .filter(|finding| finding.severity != Severity::Info)
+        .map(Finding::from)
+        .collect()
 }
 
 pub(super) fn verdict_of(problems: &[Finding]) -> String {

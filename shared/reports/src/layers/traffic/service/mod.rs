@@ -150,7 +150,7 @@ fn needed_ports(
     };
 
     let index = context.index(ir_key);
-    let by_container_port = context.memo.get(ir_key, || {
+    let by_container_port = context.indexes.needed_ports.get(ir_key, || {
         let mut by_container_port: BTreeMap<i64, Vec<(ListenerPort, bool)>> = BTreeMap::new();
         for listener in &proxy.listeners {
             for port in &listener.ports {

@@ -1,7 +1,5 @@
 //! The released types for a sampled request log. Proxies now log every request.
 
-#![expect(deprecated, reason = "the deprecated items refer to each other")]
-
 use std::collections::BTreeMap;
 
 use envoy_types::pb::envoy::service::runtime::v3::Runtime;

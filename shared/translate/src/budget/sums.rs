@@ -62,14 +62,14 @@ type Seniority = (Option<Timestamp>, RouteId);
 
 /// The claims of all Routes.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Ledger {
+pub(crate) struct NamespaceSums {
     accounts: BTreeMap<AccountKey, BTreeMap<Seniority, Claim>>,
     places: BTreeMap<RouteId, (Limits, Option<Timestamp>)>,
     /// The accounts to settle, with their Routes that must be translated.
     pending: BTreeMap<AccountKey, Vec<Seniority>>,
 }
 
-impl Ledger {
+impl NamespaceSums {
     /// Forgets the claim of a Route that is changed or deleted.
     pub(crate) fn release(&mut self, id: &RouteId) {
         let Some((limits, created)) = self.places.remove(id) else {

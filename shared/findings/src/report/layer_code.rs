@@ -21,16 +21,3 @@ pub enum LayerCode {
     #[serde(other)]
     Other,
 }
-
-impl LayerCode {
-    /// The code of a layer from an agent or a support bundle that has no codes, by its summary and the labels of its
-    /// evidence. These are the texts of those releases, so they never change.
-    pub(crate) fn of_older_release<'l>(summary: &str, mut labels: impl Iterator<Item = &'l str>) -> Option<Self> {
-        match summary {
-            "unknown, because only files were read" => Some(Self::FilesOnly),
-            "unknown, because it produced no configuration" => Some(Self::NoConfiguration),
-            "no served object refers to it" => Some(Self::Unused),
-            _ => labels.any(|label| label == "attached").then_some(Self::PartlyAttached),
-        }
-    }
-}

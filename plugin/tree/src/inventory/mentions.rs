@@ -21,7 +21,7 @@ const SCHEMA_WORDS: [&str; 3] = ["openAPIV3Schema", "x-kubernetes-group-version-
 /// The solver of cert-manager. Its `parentRefs` are for a Route that lasts as long as a challenge.
 const SOLVER_KEY: &str = "gatewayHTTPRoute";
 
-/// What the ledger accounts for.
+/// What the inventory accounts for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Subject {
     Route,

@@ -2,12 +2,15 @@
 //!
 //! The schema is documented in `docs/commands/explain.md`; a breaking change needs a new version.
 
+mod layer_code;
+
 use gateway_api::kubernetes::metadata::Timestamp;
 use serde::{Deserialize, Serialize};
 
+pub use self::layer_code::LayerCode;
 use crate::distribution::Distribution;
 use crate::fix::Fix;
-pub use crate::layer_code::LayerCode;
+use crate::link::{FindingId, FleetQuarantine, HostnameMismatch};
 pub use crate::subject::ReportedObject;
 
 /// The version of the documents in this file.
@@ -34,6 +37,9 @@ pub struct Report {
     /// The policies that apply to it; for a policy, where it applies and which policies override it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub policies: Vec<EffectivePolicy>,
+    /// The fleets that have it in quarantine.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub quarantine: Vec<FleetQuarantine>,
     /// Set if no agent answered, and the plugin read the cluster itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<ReportSource>,
@@ -179,13 +185,9 @@ impl Layer {
         self.has_code(LayerCode::Unused)
     }
 
-    /// Whether its code is `code`. A layer of an older release has none, so its text decides.
+    /// Whether its code is `code`.
     pub fn has_code(&self, code: LayerCode) -> bool {
-        if let Some(own_code) = self.code {
-            return own_code == code;
-        }
-        let labels = self.evidence.iter().map(|fact| fact.label.as_str());
-        LayerCode::of_older_release(&self.summary, labels) == Some(code)
+        self.code == Some(code)
     }
 
     /// The attachment layer of an object that nothing refers to.
@@ -316,6 +318,10 @@ pub struct Finding {
     pub object: ReportedObject,
     /// The field of that object.
     pub path: Option<String>,
+    /// The object that this field refers to. It may not exist.
+    pub refers_to: Option<ReportedObject>,
+    /// The hostnames, if a listener takes none of a Route's.
+    pub hostnames: Option<HostnameMismatch>,
     /// What is wrong, in one sentence.
     pub cause: String,
     /// When it began, if traffic shows that.
@@ -328,6 +334,13 @@ pub struct Finding {
     pub fix: Vec<Fix>,
     /// The link to its documentation.
     pub docs: String,
+}
+
+impl Finding {
+    /// What identifies it, whatever its words.
+    pub fn id(&self) -> FindingId {
+        FindingId::new(self.code.clone(), &self.object, self.path.clone())
+    }
 }
 
 impl Report {
@@ -355,6 +368,7 @@ impl Report {
             layers,
             became: Vec::new(),
             policies: Vec::new(),
+            quarantine: Vec::new(),
             source: None,
         }
     }
@@ -477,18 +491,10 @@ mod tests {
     }
 
     #[test]
-    fn layer_of_an_older_or_newer_agent_is_understood() {
-        let layer = |summary: &str, more: &str| -> Layer {
-            serde_json::from_str(&format!(
-                r#"{{"name": "IR", "verdict": "unknown", "summary": "{summary}"{more}}}"#
-            ))
-            .unwrap()
-        };
-        assert!(layer("unknown, because only files were read", "").has_code(LayerCode::FilesOnly));
-        assert!(layer("unknown, because it produced no configuration", "").has_code(LayerCode::NoConfiguration));
-        assert!(layer("no served object refers to it", "").is_unused());
-        assert!(layer("", r#", "evidence": [{"label": "attached", "text": "a"}]"#).has_code(LayerCode::PartlyAttached));
-        assert_eq!(layer("", r#", "code": "ofNextYear""#).code, Some(LayerCode::Other));
+    fn layer_code_of_a_newer_agent_is_read_as_other() {
+        let json = r#"{"name": "IR", "verdict": "unknown", "summary": "", "code": "ofNextYear"}"#;
+        let layer: Layer = serde_json::from_str(json).unwrap();
+        assert_eq!(layer.code, Some(LayerCode::Other));
     }
 
     #[test]

@@ -24,7 +24,7 @@ pub enum ComparedWith {
 /// One file in one revision.
 #[derive(Clone, Copy)]
 struct Version<'l> {
-    ledger: &'l FileCoverage,
+    inventory: &'l FileCoverage,
     path: &'l Path,
     file: &'l SearchedFile,
 }
@@ -78,15 +78,15 @@ pub fn uncompared(old: &FileCoverage, new: &FileCoverage, earlier: &ComparedWith
     uncompared
 }
 
-/// The files of `ledger`, by a path that is the same in the other revision.
-fn versions<'l>(ledger: &'l FileCoverage, earlier: &ComparedWith) -> BTreeMap<&'l PathBuf, Version<'l>> {
+/// The files of `inventory`, by a path that is the same in the other revision.
+fn versions<'l>(inventory: &'l FileCoverage, earlier: &ComparedWith) -> BTreeMap<&'l PathBuf, Version<'l>> {
     let mut versions = BTreeMap::new();
-    for (path, file) in &ledger.inventory.files {
+    for (path, file) in &inventory.inventory.files {
         let key = match (earlier, &file.from_directory) {
             (ComparedWith::Directory, Some(from_directory)) => from_directory,
             _ => &file.from_root,
         };
-        versions.insert(key, Version { ledger, path, file });
+        versions.insert(key, Version { inventory, path, file });
     }
     versions
 }
@@ -122,8 +122,8 @@ impl Version<'_> {
 
     /// Why a change of it isn't understood.
     fn doubt(self) -> Option<Doubt> {
-        let Self { ledger, path, file } = self;
-        if let Some(Entry { reason, .. }) = ledger.entries.get(path) {
+        let Self { inventory, path, file } = self;
+        if let Some(Entry { reason, .. }) = inventory.entries.get(path) {
             let is_known_to_be_harmless =
                 *reason == Reason::Excluded || (file.mentions.is_empty() && !file.is_unknown());
             return (*reason != Reason::OffInReleases).then(|| (reason.to_string(), !is_known_to_be_harmless));
@@ -134,25 +134,28 @@ impl Version<'_> {
         if let Some(doubt) = self.doubt_as_input() {
             return Some(doubt);
         }
-        if ledger.outcome.chart_use(path) == Some(ChartUse::Failed) {
+        if inventory.outcome.chart_use(path) == Some(ChartUse::Failed) {
             return Some((Reason::ChartFails.to_string(), !file.mentions.is_empty()));
         }
         if file.has_foreign_policy {
             return Some(("the policies of other controllers aren't judged".to_owned(), false));
         }
-        let why = ledger.outcome.partial_inputs.get(path)?;
+        let why = inventory.outcome.partial_inputs.get(path)?;
         Some((why.to_string(), false))
     }
 
     /// The doubt if it may be an input of a file that wasn't checked.
     fn doubt_as_input(self) -> Option<Doubt> {
-        let Self { ledger, path, file } = self;
-        if ledger.outcome.sources.contains(path) {
+        let Self { inventory, path, file } = self;
+        if inventory.outcome.sources.contains(path) {
             return None;
         }
         let name = path.file_name()?.to_string_lossy();
         let mut doubt = None;
-        for (other, entry) in ledger.unchecked().filter(|(_, entry)| entry.reason.may_be_deployed()) {
+        for (other, entry) in inventory
+            .unchecked()
+            .filter(|(_, entry)| entry.reason.may_be_deployed())
+        {
             let is_imported = other.imports.contains(&*name);
             // The values of a helmfile's releases have a mention themselves if they matter.
             if is_imported && other.format != Format::Helmfile {
