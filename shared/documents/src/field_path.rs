@@ -54,6 +54,18 @@ impl FieldPath {
         self
     }
 
+    /// The path of element `index` of the list at this path.
+    #[must_use]
+    pub fn item(mut self, index: usize) -> Self {
+        self.steps.insert(0, Step::Item(index));
+        self
+    }
+
+    /// Whether `other` is this field, or lies within it.
+    pub fn contains(&self, other: &Self) -> bool {
+        other.steps.ends_with(&self.steps)
+    }
+
     /// Whether this is the object itself.
     pub fn is_root(&self) -> bool {
         self.steps.is_empty()
@@ -147,6 +159,8 @@ mod tests {
             Cursor::Field(&cursor, "method").sibling_path("path").child("value"),
             path
         );
+        let rules = FieldPath::field("spec").child("rules");
+        assert!(rules.clone().item(1).contains(&path) && !rules.item(0).contains(&path));
         let document = serde_json::json!({"spec": {"rules": [{}, {"path": {"value": "/"}}]}});
         assert_eq!(path.get(&document), Some(&Value::from("/")));
     }

@@ -6,6 +6,7 @@ use gateway_api::backend::tls::TlsVersion;
 use gateway_api::envoy_proxy::IpFamily;
 use serde::{Deserialize, Serialize};
 
+use crate::listener::client_settings::Http1Settings;
 use crate::metadata::ResourceMetadata;
 use crate::route::credential_injection::CredentialInjection;
 use crate::route::header::AddHeader;
@@ -407,6 +408,22 @@ impl DestinationSetting {
     pub fn speaks_http2(&self) -> bool {
         matches!(self.protocol, Some(AppProtocol::Http2 | AppProtocol::Grpc))
     }
+}
+
+/// The first backend of `destination` that gets HTTP/1.1 in a route's own cluster, so that Envoy would reject a gRPC
+/// check there. `listener` are the listener's HTTP/1 settings, if they also apply to backends.
+pub fn grpc_check_obstacle<'d>(
+    destination: &'d RouteDestination,
+    listener: Option<&Http1Settings>,
+) -> Option<&'d DestinationSetting> {
+    // With these settings of the listener, Envoy doesn't negotiate the version.
+    let prefers_http1 =
+        listener.is_some_and(|http1| http1.enable_trailers || http1.preserve_header_case || http1.http10.is_some());
+    destination.settings.iter().find(|setting| {
+        let is_used = !setting.endpoints.is_empty() || setting.is_dynamic_resolver;
+        let gets_http1 = !setting.can_use_http2() || (prefers_http1 && !setting.speaks_http2());
+        is_used && gets_http1
+    })
 }
 
 impl DestinationEndpoint {

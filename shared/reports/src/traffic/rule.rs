@@ -16,8 +16,8 @@ use gateway_ir::destination::DestinationSetting;
 use gateway_ir::metadata::ResourceMetadata;
 use gateway_ir::route::http::HttpRoute;
 use gateway_translate::decision::{ListenerDecision, ParentDecision, ParentOutcome, RouteFragment};
-use gateway_translate::policies::attachment::applied::left_out_faults;
-use gateway_translate::policies::dispensable::setting_at;
+use gateway_translate::policies::attachment::applied::left_out_settings;
+use gateway_translate::policies::left_out::{LeftOut, applied_spec};
 use serde_json::{Value, json};
 
 use crate::facts::{ExplainContext, value_at};
@@ -327,8 +327,7 @@ impl<'f> ServedRule<'f> {
         let path_in_spec = path.strip_prefix("spec.")?;
         for id in self.policies_of_backends(kind).into_iter().chain(self.policies(kind)) {
             if let Some(policy) = self.context.outcome.resources.raw_objects().with_id(&id)
-                && let Some(value) = value_at(&policy.spec, path_in_spec)
-                && !self.is_left_out(&id, path)
+                && let Some(value) = value_at(&applied_spec(policy, self.left_out()), path_in_spec)
             {
                 return Some(Setting {
                     object: self.context.subject_of(ExplainKind::Raw(kind), &id.key),
@@ -340,14 +339,10 @@ impl<'f> ServedRule<'f> {
         None
     }
 
-    /// Whether the rule is served without the field at `path` of `policy`, because its setting is invalid.
-    fn is_left_out(&self, policy: &RawId, path: &str) -> bool {
+    /// The invalid settings of policies that the rule is served without.
+    fn left_out(&self) -> impl Iterator<Item = &LeftOut> {
         let policies = self.listener.policies.get(self.index).into_iter().flatten();
-        policies
-            .filter(|applied| applied.policy == *policy || applied.merged_with.as_ref() == Some(policy))
-            .flat_map(|applied| left_out_faults(applied))
-            .filter_map(|fault| setting_at(&fault.path.to_string()))
-            .any(|setting| path.starts_with(setting))
+        policies.flat_map(|applied| left_out_settings(applied))
     }
 
     /// The fix that sets a field of the rule's BackendTrafficPolicy, and creates the policy if there is none.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use gateway_ir::destination::{DestinationSetting, RouteDestination};
+use gateway_ir::destination::{DestinationSetting, RouteDestination, grpc_check_obstacle};
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::telemetry::metrics::Metrics;
@@ -258,10 +258,11 @@ fn add_clusters(
     for mirror in &source.mirrors {
         let without_active_check;
         let mut cluster = destination_cluster(source, &mirror.destination, context);
-        // Envoy rejects a gRPC health check without HTTP/2, and a mirror must not close its rule.
+        // A mirror has no settings of its own in the IR. Translation reports the check that it lacks.
         if let Some(checks) = cluster.traffic.health_check
             && checks.active.as_ref().is_some_and(|check| check.grpc.is_some())
-            && !cluster.settings.iter().all(DestinationSetting::speaks_http2)
+            && !cluster.use_client_protocol
+            && grpc_check_obstacle(&mirror.destination, cluster.http1).is_some()
         {
             without_active_check = HealthCheck {
                 active: None,

@@ -7,8 +7,9 @@ use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::list;
 use gateway_translate::decision::{ClosedRule, ParentDecision};
-use gateway_translate::policies::attachment::applied::left_out_faults;
+use gateway_translate::policies::attachment::applied::left_out_settings;
 use gateway_translate::policies::enforcement::{FailClosedCause, FailClosedOwner};
+use gateway_translate::policies::left_out::LeftOut;
 
 use crate::facts::{ExplainContext, sources};
 use crate::layers::remedy;
@@ -44,8 +45,7 @@ pub(super) fn left_out_problems(context: &ExplainContext<'_>, parent: &ParentDec
         .flat_map(|listener| &listener.policies)
         .flatten()
     {
-        for fault in left_out_faults(applied) {
-            let policy = &applied.policy;
+        for LeftOut { policy, fault, .. } in left_out_settings(applied) {
             if reported.contains(&(policy, fault)) {
                 continue;
             }

@@ -20,6 +20,7 @@ use crate::policies::attachment::decision::reason;
 use crate::policies::attachment::spec::ParsedSpec;
 use crate::policies::backend_traffic::effect::{BackendTraffic, is_route_only_fault};
 use crate::policies::enforcement::{FailClosedCause, FailClosedScope};
+use crate::policies::left_out::LeftOut;
 use crate::policies::security::geo_ip::{self, Databases};
 
 /// The policy kinds that apply to route rules. For each kind, the policy on the most specific target wins: rule, then
@@ -183,7 +184,12 @@ impl AppliedPolicy {
 
     /// Whether its faults leave settings for a shared cluster.
     pub(super) fn has_usable_cluster_settings(&self) -> bool {
-        self.effect.is_some() && (self.closing.is_none() || self.faults.iter().all(is_route_only_fault))
+        let Some(PolicySettings::Traffic(traffic)) = &self.effect else {
+            return false;
+        };
+        let is_left_out = |fault: &Diagnostic| traffic.left_out.iter().any(|setting| setting.fault == *fault);
+        let spares_clusters = |fault: &Diagnostic| is_route_only_fault(fault) || is_left_out(fault);
+        self.closing.is_none() || self.faults.iter().all(spares_clusters)
     }
 
     /// Applies it to a cluster that several routes share.
@@ -221,12 +227,11 @@ impl AppliedPolicy {
     }
 }
 
-/// The faults of the settings that a BackendTrafficPolicy's routes are served without.
-pub fn left_out_faults(applied: &AppliedPolicy) -> &[Diagnostic] {
-    if applied.policy.kind == RawKind::BackendTrafficPolicy && applied.closing.is_none() {
-        &applied.faults
-    } else {
-        &[]
+/// The invalid settings that a BackendTrafficPolicy's routes are served without, including those of its parent policy.
+pub fn left_out_settings(applied: &AppliedPolicy) -> &[LeftOut] {
+    match &applied.effect {
+        Some(PolicySettings::Traffic(traffic)) if applied.closing.is_none() => &traffic.left_out,
+        _ => &[],
     }
 }
 

@@ -3,10 +3,7 @@
 use std::sync::Arc;
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
-use gateway_api::envoy_proxy::kubernetes_infra::MergeType;
 use gateway_api::raw_object::{RawKind, RawObject};
-use gateway_ir::merge::{self, strategic};
-use serde_json::Value;
 
 use crate::budget::cost::Quantity;
 use crate::budget::limits::{LimitScope, Limits, Setting};
@@ -14,6 +11,7 @@ use crate::engine::view::TrackedResources;
 use crate::policies::attachment::applied::{AppliedPolicy, PolicySettings, has_cluster_settings, is_merged};
 use crate::policies::attachment::source::{PolicyContext, PolicySource};
 use crate::policies::attachment::spec::INVALID;
+pub use crate::policies::attachment::spec::merge;
 use crate::policies::backend_traffic::{self, TrafficEffect};
 use crate::policies::enforcement::{FailClosedCause, FailClosedScope, unknown_field_causes};
 use crate::policies::extension::{self, Extensions};
@@ -206,17 +204,4 @@ fn merge_failure(policy: &RawObject, parent_policy: &RawObject, error: &str) -> 
         faults: vec![fault],
         shapes_clusters: true,
     }
-}
-
-/// Merges a policy's spec over its parent policy's spec, according to its `mergeType`.
-pub fn merge(parent_policy: &Value, own: &Value) -> Result<Value, String> {
-    let mut merged = parent_policy.clone();
-    let is_strategic = own.get("mergeType").and_then(Value::as_str) == Some(MergeType::StrategicMerge.as_str());
-    let how = if is_strategic {
-        MergeType::StrategicMerge
-    } else {
-        MergeType::JsonMerge
-    };
-    merge::merge(&mut merged, own, how, &strategic::POLICY)?;
-    Ok(merged)
 }

@@ -113,6 +113,8 @@ pub mod reason {
     pub const HTTP1_NOT_USED: &str = "HTTP1NotUsed";
     /// `http3` can't apply to a backend as written.
     pub const HTTP3_NOT_USED: &str = "HTTP3NotUsed";
+    /// A mirror doesn't get the gRPC health check of its rule.
+    pub const MIRROR_NOT_CHECKED: &str = "MirrorNotChecked";
     /// A UDPRoute doesn't inherit the policy's authorization rules.
     pub const NOT_INHERITED: &str = "AuthorizationNotInherited";
     /// The target doesn't exist.

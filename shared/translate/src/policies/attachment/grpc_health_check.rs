@@ -1,18 +1,21 @@
-//! A gRPC health check needs HTTP/2. It is reported and left out for each rule with a backend that uses HTTP/1.1.
+//! A gRPC health check needs HTTP/2. It is reported and left out for each rule or mirror with a backend that uses
+//! HTTP/1.1.
 
 use std::sync::Arc;
 
-use gateway_api::diagnostic::{Diagnostic, FieldPath};
-use gateway_ir::destination::{AppProtocol, DestinationSetting};
+use gateway_api::diagnostic::Diagnostic;
+use gateway_api::raw_object::RawId;
+use gateway_ir::destination::{AppProtocol, DestinationSetting, grpc_check_obstacle};
 use gateway_ir::listener::client_settings::Http1Settings;
 use gateway_ir::route::http::HttpRoute;
 
 use crate::decision::ListenerDecision;
 use crate::fleets::fleet::GatewayContext;
-use crate::policies::attachment::applied::{AppliedPolicy, PolicySettings, left_out_faults};
+use crate::policies::attachment::applied::{AppliedPolicy, PolicySettings, left_out_settings};
+use crate::policies::attachment::decision::reason;
 use crate::policies::attachment::rule_backends::{forwarding_route, shared_backends};
 use crate::policies::cluster_settings::{grpc_check_fault, grpc_check_path};
-use crate::policies::dispensable;
+use crate::policies::left_out::LeftOut;
 
 /// Removes the check from the rules that can't have it. Returns whether there are any.
 /// The IR routes in `decisions` must then be made again.
@@ -29,9 +32,39 @@ pub(crate) fn leave_out_of_rules(decisions: &mut [ListenerDecision], gateway: Op
     has_changed
 }
 
-/// The fault that [`leave_out_of_rules`] gave to this policy, if any.
-pub(crate) fn refusal(applied: &AppliedPolicy) -> Option<&Diagnostic> {
-    left_out_faults(applied).iter().find(|fault| fault.path == check_path())
+/// The check that [`leave_out`] removed from this policy, if any.
+pub(crate) fn refusal(applied: &AppliedPolicy) -> Option<&LeftOut> {
+    let mut left_out = left_out_settings(applied).iter();
+    left_out.find(|setting| setting.fault.path == grpc_check_path().within("spec"))
+}
+
+/// A warning for each mirror of a rule that doesn't get the rule's check, with the policy that has the check.
+pub(super) fn mirror_warnings<'d>(
+    decision: &'d ListenerDecision,
+    rule: usize,
+    gateway: &GatewayContext,
+) -> Option<(&'d RawId, Vec<Diagnostic>)> {
+    let policy = decision
+        .policies_of_rule(rule)
+        .iter()
+        .find_map(|applied| policy_of_check(applied))?;
+    let route = forwarding_route(decision, rule)?;
+    if route.follows_client_protocol() {
+        return None;
+    }
+    let mut warnings = Vec::new();
+    for mirror in &route.mirrors {
+        if let Some(backend) = grpc_check_obstacle(&mirror.destination, listener_http1(decision, Some(gateway))) {
+            let mut warning = grpc_check_fault(Some(backend)).within("spec");
+            warning.reason = reason::MIRROR_NOT_CHECKED;
+            warning.message = format!("a mirror has no active health check: {}", warning.message);
+            warnings.push(warning);
+        }
+    }
+    if warnings.is_empty() {
+        return None;
+    }
+    Some((policy, warnings))
 }
 
 /// The fault of a policy on the backend `setting`, for its shared cluster.
@@ -40,22 +73,22 @@ pub(super) fn shared_cluster_fault(applied: &AppliedPolicy, setting: &Destinatio
         return None;
     };
     let is_http = !matches!(setting.protocol, Some(AppProtocol::Tcp | AppProtocol::Udp));
-    if !is_http || !traffic.has_grpc_health_check() || traffic.uses_client_protocol() || setting.can_use_http2() {
+    if !is_http || traffic.grpc_check_policy().is_none() || traffic.uses_client_protocol() || setting.can_use_http2() {
         return None;
     }
-    Some(grpc_check_fault(Some(setting)).within("spec"))
+    Some(grpc_check_fault(Some(setting)))
 }
 
-fn check_path() -> FieldPath {
-    grpc_check_path().within("spec")
-}
-
-fn has_check(applied: &AppliedPolicy) -> bool {
-    matches!(&applied.effect, Some(PolicySettings::Traffic(traffic)) if traffic.has_grpc_health_check())
+/// The policy from which `applied` has a gRPC health check that it enforces.
+fn policy_of_check(applied: &AppliedPolicy) -> Option<&RawId> {
+    match &applied.effect {
+        Some(PolicySettings::Traffic(traffic)) if applied.closing.is_none() => traffic.grpc_check_policy(),
+        _ => None,
+    }
 }
 
 fn enforces_check(applied: &AppliedPolicy) -> bool {
-    applied.closing.is_none() && has_check(applied)
+    policy_of_check(applied).is_some()
 }
 
 /// The fault for a rule that has a gRPC health check and a backend that gets HTTP/1.1.
@@ -69,22 +102,14 @@ fn rule_fault(decision: &ListenerDecision, rule: usize, gateway: Option<&Gateway
         return None;
     }
 
-    let listener = gateway.and_then(|gateway| gateway.listener(&decision.ir_name));
-    let listener_http1 = listener.and_then(|listener| listener.http1.as_ref());
-    let backend = own_http1_backend(route, listener_http1).or_else(|| shared_http1_backend(route, decision))?;
-    Some(grpc_check_fault(Some(backend)).within("spec"))
+    let in_own_cluster = grpc_check_obstacle(route.destination.as_ref()?, listener_http1(decision, gateway));
+    let backend = in_own_cluster.or_else(|| shared_http1_backend(route, decision))?;
+    Some(grpc_check_fault(Some(backend)))
 }
 
-/// The first backend in the route's own clusters that gets HTTP/1.1.
-fn own_http1_backend<'r>(route: &'r HttpRoute, listener: Option<&Http1Settings>) -> Option<&'r DestinationSetting> {
-    // With these settings of the listener, Envoy doesn't negotiate the version.
-    let prefers_http1 =
-        listener.is_some_and(|http1| http1.enable_trailers || http1.preserve_header_case || http1.http10.is_some());
-    route.destination.as_ref()?.settings.iter().find(|setting| {
-        let is_used = !setting.endpoints.is_empty() || setting.is_dynamic_resolver;
-        let gets_http1 = !setting.can_use_http2() || (prefers_http1 && !setting.speaks_http2());
-        is_used && gets_http1
-    })
+/// The HTTP/1 settings of a listener that also apply to backends.
+fn listener_http1<'g>(decision: &ListenerDecision, gateway: Option<&'g GatewayContext>) -> Option<&'g Http1Settings> {
+    gateway?.listener(&decision.ir_name)?.http1.as_ref()
 }
 
 /// The first backend in a shared cluster that gets HTTP/1.1. A policy on the backend replaces the rule's check.
@@ -110,10 +135,12 @@ fn leave_out_of_rule(decision: &mut ListenerDecision, rule: usize, fault: &Diagn
     }
 }
 
-/// Removes the check from a policy, and records `fault` as the reason.
+/// Removes the check from a policy, and records `fault` as the reason. Its path is relative to `spec`.
 pub(super) fn leave_out(applied: &mut AppliedPolicy, fault: Diagnostic) {
-    if let Some(PolicySettings::Traffic(traffic)) = &mut applied.effect {
-        traffic.remove_active_health_check();
+    if let Some(PolicySettings::Traffic(traffic)) = &mut applied.effect
+        && let Some(left_out) = traffic.leave_out_grpc_check(fault)
+        && left_out.policy == applied.policy
+    {
+        applied.faults.push(left_out.fault.clone());
     }
-    applied.faults.push(dispensable::with_consequence(fault));
 }

@@ -8,7 +8,7 @@ use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_proxy::profile::ProfileChoice;
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_api::raw_object::{PolicyTarget, RawKind, RawObject, TargetKind};
+use gateway_api::raw_object::{PolicyTarget, RawId, RawKind, RawObject, TargetKind};
 use gateway_ir::destination::{BackendCluster, DestinationSetting, RouteDestination};
 use gateway_ir::metadata::ResourceMetadata;
 use gateway_ir::route::http::HttpRoute;
@@ -26,6 +26,7 @@ use crate::policies::attachment::source::PolicyContext;
 use crate::policies::attachment::spec::fault;
 use crate::policies::attachment::{deprecated, grpc_health_check, own_cluster};
 use crate::policies::backend_traffic::effect::{ROUTE_FIELDS, is_route_only_fault};
+use crate::policies::left_out::LeftOut;
 
 const KIND: RawKind = RawKind::BackendTrafficPolicy;
 
@@ -230,7 +231,16 @@ fn backend_decisions(
         let mut decision = PolicyDecision::accepted(policy.id.clone(), gateway.parent().ancestor(None));
         match refusal {
             Some(refusal) => decision.faults.push(refusal),
-            None => decide_winning_policy(view, gateway, policy, backend, is_http, &mut decision),
+            None => {
+                let applied = merged(view, gateway, policy, backend.setting);
+                if backend.is_shared
+                    && let Some(check) = grpc_health_check::refusal(&applied)
+                    && check.policy != policy.id
+                {
+                    decisions.push(left_out_decision(check, gateway.parent().ancestor(None)));
+                }
+                decide_winning_policy(applied, policy, backend, is_http, &mut decision);
+            }
         }
         if decision.faults.is_empty() && !backend.is_shared {
             decisions.extend(not_merged_decisions(view, gateway, listener, backend, decision));
@@ -331,14 +341,12 @@ fn lean_causes(
 
 /// Completes the `decision` for the oldest policy on a backend, with its faults or else its warnings.
 fn decide_winning_policy(
-    view: &TrackedResources<'_>,
-    gateway: &GatewayContext,
+    applied: AppliedPolicy,
     policy: &RawObject,
     backend: &UsedBackend<'_>,
     is_http: bool,
     decision: &mut PolicyDecision,
 ) {
-    let applied = merged(view, gateway, policy, backend.setting);
     if !applied.faults.is_empty() {
         decision.faults = applied.faults;
         return;
@@ -372,7 +380,7 @@ fn http3_decisions(
         };
         let warnings = http3_warnings(listener, rule);
         if !warnings.is_empty()
-            && let Some(ancestor) = ancestor_of(applied, gateway, parent, listener)
+            && let Some(ancestor) = ancestor_of(&applied.policy, gateway, parent, listener)
         {
             decisions.push(PolicyDecision {
                 is_partial: true,
@@ -399,7 +407,7 @@ fn http3_warnings(listener: &ListenerDecision, rule: usize) -> Vec<Diagnostic> {
     warnings
 }
 
-/// The faults of the policies whose gRPC health check a route's rules can't have at `listener`.
+/// The decisions for the policies whose gRPC health check a route's rules or mirrors can't have at `listener`.
 fn health_check_decisions(
     gateway: &GatewayContext,
     parent: &ParentDecision,
@@ -407,29 +415,44 @@ fn health_check_decisions(
 ) -> Vec<PolicyDecision> {
     let mut decisions = Vec::new();
     for applied in listener.policies.iter().flatten() {
-        if let Some(fault) = grpc_health_check::refusal(applied)
-            && let Some(ancestor) = ancestor_of(applied, gateway, parent, listener)
+        if let Some(check) = grpc_health_check::refusal(applied)
+            && let Some(ancestor) = ancestor_of(&check.policy, gateway, parent, listener)
         {
-            let accepted = PolicyDecision::accepted(applied.policy.clone(), ancestor);
+            decisions.push(left_out_decision(check, ancestor));
+        }
+    }
+    for rule in 0..listener.policies.len() {
+        if let Some((policy, warnings)) = grpc_health_check::mirror_warnings(listener, rule, gateway)
+            && let Some(ancestor) = ancestor_of(policy, gateway, parent, listener)
+        {
             decisions.push(PolicyDecision {
                 is_partial: true,
-                faults: vec![fault.clone()],
-                ..accepted
+                warnings,
+                ..PolicyDecision::accepted(policy.clone(), ancestor)
             });
         }
     }
     decisions
 }
 
-/// The ancestor at which the status of `applied` is reported, for a route under `parent` at `listener`.
+/// The decision for a policy with a setting that one route is served without.
+fn left_out_decision(setting: &LeftOut, ancestor: ParentReference) -> PolicyDecision {
+    PolicyDecision {
+        is_partial: true,
+        faults: vec![setting.fault.clone()],
+        ..PolicyDecision::accepted(setting.policy.clone(), ancestor)
+    }
+}
+
+/// The ancestor at which the status of `policy` is reported, for a route under `parent` at `listener`.
 fn ancestor_of(
-    applied: &AppliedPolicy,
+    policy: &RawId,
     gateway: &GatewayContext,
     parent: &ParentDecision,
     listener: &ListenerDecision,
 ) -> Option<ParentReference> {
     let context = gateway.listener(&listener.ir_name)?;
-    let is_applied = |inherited: &InheritedPolicy| inherited.policy.id == applied.policy;
+    let is_applied = |inherited: &InheritedPolicy| inherited.policy.id == *policy;
     let Some(inherited) = context.above.iter().find(|inherited| is_applied(inherited)) else {
         // The policy is on the route.
         return Some(context.parent.ancestor(parent.parent.section_name.as_deref()));

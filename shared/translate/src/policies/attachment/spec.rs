@@ -2,10 +2,12 @@
 //! fields.
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
+use gateway_api::envoy_proxy::kubernetes_infra::MergeType;
 use gateway_api::kubernetes::metadata::AdmissionError;
 use gateway_api::raw_object::RawObject;
 use gateway_documents::field_path::Step;
 use gateway_documents::reading::read_with_unknown_fields;
+use gateway_ir::merge::{self, strategic};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -84,8 +86,21 @@ pub(in crate::policies) fn fault(path: FieldPath, message: String) -> Diagnostic
     Diagnostic::new(path.within("spec"), INVALID, message)
 }
 
+/// Merges a policy's spec over its parent policy's spec, according to its `mergeType`.
+pub fn merge(parent_policy: &Value, own: &Value) -> Result<Value, String> {
+    let mut merged = parent_policy.clone();
+    let is_strategic = own.get("mergeType").and_then(Value::as_str) == Some(MergeType::StrategicMerge.as_str());
+    let how = if is_strategic {
+        MergeType::StrategicMerge
+    } else {
+        MergeType::JsonMerge
+    };
+    merge::merge(&mut merged, own, how, &strategic::POLICY)?;
+    Ok(merged)
+}
+
 /// Removes the field or item at `path`; returns whether it existed.
-fn remove_field(value: &mut Value, path: &FieldPath) -> bool {
+pub(in crate::policies) fn remove_field(value: &mut Value, path: &FieldPath) -> bool {
     let Some((last, parent)) = path.split_last() else {
         return false;
     };

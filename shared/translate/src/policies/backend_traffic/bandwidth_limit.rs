@@ -6,9 +6,9 @@ use gateway_api::backend_traffic_policy::bandwidth_limit::{
 };
 use gateway_ir::traffic::bandwidth_limit::{BandwidthLimit, BandwidthLimitConfig, BandwidthLimitResponseTrailers};
 
-use crate::policies::cluster_settings::FaultCollector;
+use crate::policies::setting_fault::FaultCollector;
 
-pub(super) fn bandwidth_limit(spec: &BandwidthLimitSpec, faults: &mut FaultCollector<'_>) -> BandwidthLimit {
+pub(super) fn bandwidth_limit(spec: &BandwidthLimitSpec, faults: &mut FaultCollector) -> BandwidthLimit {
     let BandwidthLimitSpec { request, response } = spec;
     BandwidthLimit {
         request: request.as_ref().map(|spec| request_limit(spec, faults)),
@@ -16,7 +16,7 @@ pub(super) fn bandwidth_limit(spec: &BandwidthLimitSpec, faults: &mut FaultColle
     }
 }
 
-fn request_limit(spec: &BandwidthLimitRequestConfig, faults: &mut FaultCollector<'_>) -> BandwidthLimitConfig {
+fn request_limit(spec: &BandwidthLimitRequestConfig, faults: &mut FaultCollector) -> BandwidthLimitConfig {
     let BandwidthLimitRequestConfig { limit } = spec;
     BandwidthLimitConfig {
         limit_kibps: kibps("request", limit, faults),
@@ -24,7 +24,7 @@ fn request_limit(spec: &BandwidthLimitRequestConfig, faults: &mut FaultCollector
     }
 }
 
-fn response_limit(spec: &BandwidthLimitResponseConfig, faults: &mut FaultCollector<'_>) -> BandwidthLimitConfig {
+fn response_limit(spec: &BandwidthLimitResponseConfig, faults: &mut FaultCollector) -> BandwidthLimitConfig {
     let BandwidthLimitResponseConfig {
         limit,
         response_trailers,
@@ -37,7 +37,7 @@ fn response_limit(spec: &BandwidthLimitResponseConfig, faults: &mut FaultCollect
     }
 }
 
-fn kibps(direction: &str, limit: &BandwidthLimitValue, faults: &mut FaultCollector<'_>) -> u64 {
+fn kibps(direction: &str, limit: &BandwidthLimitValue, faults: &mut FaultCollector) -> u64 {
     let BandwidthLimitValue { value, unit } = limit;
     let seconds = match unit {
         BandwidthLimitUnit::Second => 1,

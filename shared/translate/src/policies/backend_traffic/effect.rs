@@ -2,16 +2,19 @@
 
 use std::sync::Arc;
 
-use gateway_api::diagnostic::Diagnostic;
+use gateway_api::diagnostic::{Diagnostic, FieldPath};
+use gateway_api::raw_object::RawId;
 use gateway_ir::destination::{AppProtocol, BackendCluster};
 use gateway_ir::listener::tcp::TcpRoute;
 use gateway_ir::listener::udp::UdpRoute;
 use gateway_ir::route::http::HttpRoute;
+use gateway_ir::traffic::health_check::ActiveHealthCheck;
 use gateway_ir::traffic::timeout::{HttpTimeout, Timeout};
 use gateway_ir::traffic::{ClusterTrafficFeatures, TrafficFeatures};
 
 use super::telemetry;
 use crate::fleets::cluster_readers;
+use crate::policies::left_out::LeftOut;
 
 /// Headers in which backends report their load, meant only for the proxy.
 const LOAD_HEADERS: [&str; 2] = ["endpoint-load-metrics", "endpoint-load-metrics-bin"];
@@ -45,6 +48,19 @@ pub struct BackendTraffic {
     pub(in crate::policies) features: Arc<TrafficFeatures>,
     /// Whether to use the client's protocol for backend connections.
     pub(super) use_client_protocol: Option<bool>,
+    /// The invalid settings that it lacks, of the policy and of its parent policy.
+    pub(in crate::policies) left_out: Vec<LeftOut>,
+    /// Set if its active health check is a gRPC check.
+    pub(super) grpc_check: Option<Box<GrpcCheck>>,
+}
+
+/// A gRPC health check, which not every backend can have.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct GrpcCheck {
+    /// The policy that has it.
+    pub(super) policy: RawId,
+    /// The parent policy's check, which applies where this one is left out.
+    pub(super) replacement: Option<ActiveHealthCheck>,
 }
 
 impl BackendTraffic {
@@ -58,19 +74,20 @@ impl BackendTraffic {
         self.features.cluster.http3.is_some()
     }
 
-    /// Whether the settings have a gRPC health check.
-    pub(in crate::policies) fn has_grpc_health_check(&self) -> bool {
-        let Some(health_check) = &self.features.cluster.health_check else {
-            return false;
-        };
-        health_check.active.as_ref().is_some_and(|active| active.grpc.is_some())
+    /// The policy from which the settings have a gRPC health check.
+    pub(in crate::policies) fn grpc_check_policy(&self) -> Option<&RawId> {
+        self.grpc_check.as_ref().map(|check| &check.policy)
     }
 
-    /// Removes the active health check.
-    pub(in crate::policies) fn remove_active_health_check(&mut self) {
+    /// Leaves out the gRPC health check because of `fault`, whose path is relative to `spec`.
+    pub(in crate::policies) fn leave_out_grpc_check(&mut self, fault: Diagnostic) -> Option<&LeftOut> {
+        let GrpcCheck { policy, replacement } = *self.grpc_check.take()?;
         if let Some(health_check) = &mut Arc::make_mut(&mut self.features).cluster.health_check {
-            health_check.active = None;
+            health_check.active = replacement;
         }
+        let setting = FieldPath::field("healthCheck").child("active");
+        self.left_out.push(LeftOut::new(&policy, fault, vec![setting]));
+        self.left_out.last()
     }
 
     /// Whether backends get the client's HTTP version.

@@ -6,9 +6,12 @@ use gateway_api::backend_traffic_policy::fault_injection::{
 use gateway_api::duration::Duration;
 use gateway_ir::traffic::fault_injection::{FaultInjection, FaultInjectionAbort, FaultInjectionDelay};
 
-use crate::policies::cluster_settings::FaultCollector;
+use crate::policies::setting_fault::FaultEffect::Close;
+use crate::policies::setting_fault::{FaultCollector, SettingFault, field_path};
 
-pub(super) fn fault_injection(spec: &Spec, faults: &mut FaultCollector<'_>) -> FaultInjection {
+const PERCENT_RANGE: &str = "must be from 0 to 100";
+
+pub(super) fn fault_injection(spec: &Spec, faults: &mut FaultCollector) -> FaultInjection {
     let Spec { delay, abort } = spec;
     FaultInjection {
         delay: delay.as_ref().map(|spec| injected_delay(spec, faults)),
@@ -16,22 +19,30 @@ pub(super) fn fault_injection(spec: &Spec, faults: &mut FaultCollector<'_>) -> F
     }
 }
 
-fn injected_delay(spec: &DelaySpec, faults: &mut FaultCollector<'_>) -> FaultInjectionDelay {
+fn injected_delay(spec: &DelaySpec, faults: &mut FaultCollector) -> FaultInjectionDelay {
     let &DelaySpec {
         fixed_delay,
         percentage,
     } = spec;
-    // A missing delay is rejected like one of zero.
-    let delay = fixed_delay.unwrap_or(Duration::ZERO);
-    faults.check_positive(&["faultInjection", "delay", "fixedDelay"], Some(delay));
-    check_percentage("delay", percentage, faults);
+    let delay = field_path(&["faultInjection", "delay"]);
+    if fixed_delay.is_none_or(|time| time <= Duration::ZERO) {
+        let path = delay.clone().child("fixedDelay");
+        let candidates = vec![path.clone(), delay.clone()];
+        faults.push(SettingFault::leaving_out(candidates, path, "must be longer than 0s"));
+    }
+    if is_out_of_range(percentage) {
+        // Without a percentage, Envoy would delay every request.
+        let path = delay.clone().child("percentage");
+        faults.push(SettingFault::leaving_out(vec![delay], path, PERCENT_RANGE));
+    }
     FaultInjectionDelay {
         fixed_delay,
         percentage,
     }
 }
 
-fn injected_abort(spec: &AbortSpec, faults: &mut FaultCollector<'_>) -> FaultInjectionAbort {
+/// An abort may block a route on purpose, so its faults close.
+fn injected_abort(spec: &AbortSpec, faults: &mut FaultCollector) -> FaultInjectionAbort {
     let &AbortSpec {
         http_status,
         grpc_status,
@@ -40,8 +51,14 @@ fn injected_abort(spec: &AbortSpec, faults: &mut FaultCollector<'_>) -> FaultInj
     if http_status.is_some_and(|status| !(200..600).contains(&status)) {
         faults.reject(&["faultInjection", "abort", "httpStatus"], "must be from 200 to 599");
     }
-    check_percentage("abort", percentage, faults);
-    let grpc_status = faults.check_u32(&["faultInjection", "abort", "grpcStatus"], grpc_status.map(i64::from));
+    if is_out_of_range(percentage) {
+        faults.reject(&["faultInjection", "abort", "percentage"], PERCENT_RANGE);
+    }
+    let grpc_status = faults.check_u32(
+        Close,
+        &["faultInjection", "abort", "grpcStatus"],
+        grpc_status.map(i64::from),
+    );
     FaultInjectionAbort {
         http_status,
         grpc_status,
@@ -49,8 +66,6 @@ fn injected_abort(spec: &AbortSpec, faults: &mut FaultCollector<'_>) -> FaultInj
     }
 }
 
-fn check_percentage(field: &str, percentage: Option<f32>, faults: &mut FaultCollector<'_>) {
-    if percentage.is_some_and(|percentage| !(0.0..=100.0).contains(&percentage)) {
-        faults.reject(&["faultInjection", field, "percentage"], "must be from 0 to 100");
-    }
+fn is_out_of_range(percentage: Option<f32>) -> bool {
+    percentage.is_some_and(|percentage| !(0.0..=100.0).contains(&percentage))
 }

@@ -23,13 +23,14 @@ use gateway_api::envoy_proxy::kubernetes_infra::MergeType;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::names::PROXY_SECRET;
 use gateway_api::raw_object::RawObject;
-use gateway_ir::traffic::TrafficFeatures;
 use gateway_ir::traffic::rate_limit::RateLimit;
+use gateway_ir::traffic::{ClusterTrafficFeatures, TrafficFeatures};
 use serde_json::Value;
 
-use self::effect::BackendTraffic;
-use super::cluster_settings::{self, FaultCollector};
-use super::dispensable;
+use self::effect::{BackendTraffic, GrpcCheck};
+use super::cluster_settings::{self, grpc_check_path};
+use super::left_out::{LeftOut, ValidSettings, applied_spec, translate_valid};
+use super::setting_fault::FaultCollector;
 use crate::backends::client_certificate;
 use crate::engine::view::TrackedResources;
 use crate::policies::attachment::source::PolicySource;
@@ -38,7 +39,7 @@ use crate::policies::attachment::spec::ParsedSpec;
 /// A translated policy.
 pub(super) struct TrafficEffect {
     pub(super) traffic: BackendTraffic,
-    /// Those that close its routes come first.
+    /// Those that close its routes come first. A setting that is left out of the parent policy is that policy's fault.
     pub(super) faults: Vec<Diagnostic>,
     /// Whether its routes fail closed.
     pub(super) closes: bool,
@@ -46,24 +47,35 @@ pub(super) struct TrafficEffect {
 
 /// Translates a policy.
 pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) -> TrafficEffect {
-    let mut parsed = source.read::<BackendTrafficPolicySpec>();
-    let left_out = dispensable::leave_out_invalid(&mut parsed, source.spec, dispensable_faults);
+    let spec = source.read::<BackendTrafficPolicySpec>();
+    let ValidSettings {
+        value: mut features,
+        closing,
+        left_out,
+    } = translate_valid(source.policy, source.parent_policy, &spec, self_contained_features);
     let ParsedSpec {
         value: spec,
         mut faults,
-    } = parsed;
-    let use_client_protocol = spec.use_client_protocol;
+    } = spec;
+    faults.extend(closing);
 
-    let mut setting_faults = Vec::new();
-    let features = features(view, source, spec, &mut FaultCollector(&mut setting_faults));
-    faults.extend(setting_faults.into_iter().map(|fault| fault.within("spec")));
+    complete_cluster_features(view, source, &mut features.cluster);
+    let mut route_faults = FaultCollector::default();
+    add_route_features(view, source, &spec, &mut features, &mut route_faults);
+    faults.extend(route_faults.into_diagnostics().map(|fault| fault.within("spec")));
 
-    let traffic = BackendTraffic {
-        features: Arc::new(features),
-        use_client_protocol,
-    };
     let closes = !faults.is_empty();
-    faults.extend(left_out);
+    for setting in &left_out {
+        if setting.policy == source.policy.id {
+            faults.push(setting.fault.clone());
+        }
+    }
+    let traffic = BackendTraffic {
+        grpc_check: grpc_check(view, source, &features.cluster, &left_out).map(Box::new),
+        features: Arc::new(features),
+        use_client_protocol: spec.use_client_protocol,
+        left_out,
+    };
     TrafficEffect {
         traffic,
         faults,
@@ -71,40 +83,8 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
     }
 }
 
-/// The faults of the fields that contain a [`dispensable`] setting.
-fn dispensable_faults(spec: &BackendTrafficPolicySpec) -> Vec<Diagnostic> {
-    let settings = ClusterSettings {
-        load_balancer: spec.load_balancer.clone(),
-        retry: spec.retry.clone(),
-        health_check: spec.health_check.clone(),
-        timeout: spec.timeout.clone(),
-        connection: spec.connection.clone(),
-        dns: spec.dns.clone(),
-        http1: spec.http1.clone(),
-        http2: spec.http2.clone(),
-        ..ClusterSettings::default()
-    };
-    let mut faults = Vec::new();
-    cluster_settings::features(&settings, &mut faults);
-
-    let mut collector = FaultCollector(&mut faults);
-    compression::compressions(&spec.compression, &spec.compressor, &mut collector);
-    if let Some(spec) = &spec.fault_injection {
-        fault_injection::fault_injection(spec, &mut collector);
-    }
-    if let Some(spec) = &spec.telemetry {
-        telemetry::telemetry(spec, &mut collector);
-    }
-    faults.into_iter().map(|fault| fault.within("spec")).collect()
-}
-
-/// Translates each setting. Faults are reported in the order of the steps, with paths relative to `spec`.
-fn features(
-    view: &TrackedResources<'_>,
-    source: &PolicySource<'_>,
-    spec: BackendTrafficPolicySpec,
-    faults: &mut FaultCollector<'_>,
-) -> TrafficFeatures {
+/// Translates the settings that depend on no other object. Fault paths are relative to `spec`.
+fn self_contained_features(spec: &BackendTrafficPolicySpec, faults: &mut FaultCollector) -> TrafficFeatures {
     let BackendTrafficPolicySpec {
         target_ref: _,
         target_refs: _,
@@ -121,66 +101,77 @@ fn features(
         http1,
         http2,
         http3,
-        merge_type,
-        // Translated separately: its rules are named after the policy that defines them.
-        rate_limit: _,
         bandwidth_limit,
         fault_injection,
         admission_control,
         use_client_protocol,
         compression,
         compressor,
-        response_override,
         http_upgrade,
-        request_buffer,
         telemetry,
+        // `add_route_features` translates these.
+        merge_type: _,
+        rate_limit: _,
+        response_override: _,
+        request_buffer: _,
         // Used when backends are resolved.
         routing_type: _,
     } = spec;
 
     // The settings of clusters.
     let settings = ClusterSettings {
-        load_balancer,
-        retry,
-        proxy_protocol,
-        tcp_keepalive,
-        health_check,
-        circuit_breaker,
-        timeout,
-        connection,
-        dns,
-        http1,
-        http2,
+        load_balancer: load_balancer.clone(),
+        retry: retry.clone(),
+        proxy_protocol: proxy_protocol.clone(),
+        tcp_keepalive: tcp_keepalive.clone(),
+        health_check: health_check.clone(),
+        circuit_breaker: circuit_breaker.clone(),
+        timeout: timeout.clone(),
+        connection: connection.clone(),
+        dns: dns.clone(),
+        http1: http1.clone(),
+        http2: http2.clone(),
     };
-    let mut features = cluster_features(view, source, &settings, faults);
+    let mut features = cluster_settings::features(&settings, faults);
     features.cluster.admission_control = admission_control.as_ref().map(admission_control::admission_control);
-    if let Some(spec) = &http3 {
-        features.cluster.http3 = http3::http3(spec, &features.cluster, use_client_protocol);
+    if let Some(spec) = http3 {
+        features.cluster.http3 = http3::http3(spec, &features.cluster, *use_client_protocol);
     }
 
     // The settings of routes.
-    match rate_limit(view, source, merge_type) {
+    if let Some(spec) = bandwidth_limit {
+        features.bandwidth_limit = Some(Box::new(bandwidth_limit::bandwidth_limit(spec, faults)));
+    }
+    if let Some(spec) = fault_injection {
+        features.fault_injection = Some(Box::new(fault_injection::fault_injection(spec, faults)));
+    }
+    features.compression = compression::compressions(compression, compressor, faults);
+    features.http_upgrade = upgrade::upgrades(http_upgrade, faults);
+    if let Some(spec) = telemetry {
+        features.telemetry = Some(Box::new(telemetry::telemetry(spec, faults)));
+    }
+    features
+}
+
+/// Adds the settings of routes that depend on other objects or on the configuration. All their faults close.
+fn add_route_features(
+    view: &TrackedResources<'_>,
+    source: &PolicySource<'_>,
+    spec: &BackendTrafficPolicySpec,
+    features: &mut TrafficFeatures,
+    faults: &mut FaultCollector,
+) {
+    match rate_limit(view, source, spec.merge_type) {
         Ok(limit) => features.rate_limit = limit.map(Box::new),
-        Err(fault) => faults.0.push(fault.within("rateLimit")),
+        Err(fault) => faults.close(fault.within("rateLimit")),
     }
     let policy = &source.policy.id.key;
     let owner = &source.owner("responseOverride").id.key;
-    match response_override::response_override(view, &response_override, policy, owner) {
+    match response_override::response_override(view, &spec.response_override, policy, owner) {
         Ok(rules) => features.response_override = rules.map(Box::new),
-        Err(fault) => faults.0.push(fault),
+        Err(fault) => faults.close(fault),
     }
-    if let Some(spec) = &bandwidth_limit {
-        features.bandwidth_limit = Some(Box::new(bandwidth_limit::bandwidth_limit(spec, faults)));
-    }
-    if let Some(spec) = &fault_injection {
-        features.fault_injection = Some(Box::new(fault_injection::fault_injection(spec, faults)));
-    }
-    features.compression = compression::compressions(&compression, &compressor, faults);
-    features.http_upgrade = upgrade::upgrades(&http_upgrade, faults);
-    if let Some(spec) = &telemetry {
-        features.telemetry = Some(Box::new(telemetry::telemetry(spec, faults)));
-    }
-    if let Some(spec) = &request_buffer {
+    if let Some(spec) = &spec.request_buffer {
         features.request_buffer = request_buffer::request_buffer(view, spec, faults).map(Box::new);
     }
 
@@ -189,25 +180,51 @@ fn features(
             "can't be used with httpUpgrade unless its mode is LimitOnly: upgraded requests can't be buffered";
         faults.reject(&["requestBuffer"], message);
     }
-    features
 }
 
-/// Translates the cluster settings, and adds what depends on the policy and on its Gateway.
-fn cluster_features(
+/// Adds to the cluster settings what depends on the policy and on its Gateway.
+fn complete_cluster_features(
     view: &TrackedResources<'_>,
     source: &PolicySource<'_>,
-    settings: &ClusterSettings,
-    faults: &mut FaultCollector<'_>,
-) -> TrafficFeatures {
-    let mut features = cluster_settings::features(settings, faults.0);
-    if let Some(check) = &mut features.cluster.health_check {
+    cluster: &mut ClusterTrafficFeatures,
+) {
+    if let Some(check) = &mut cluster.health_check {
         let conventions = || view.conventions(source.context.gateway, source.context.envoy_proxy);
         cluster_settings::choose_protocol(check, conventions);
     }
-    if let Some(dns) = &mut features.cluster.dns {
+    if let Some(dns) = &mut cluster.dns {
         dns.name = source.policy.id.key.to_string();
     }
-    features
+}
+
+/// Which policy has the gRPC health check of `cluster`, and what replaces it for a backend without HTTP/2.
+fn grpc_check(
+    view: &TrackedResources<'_>,
+    source: &PolicySource<'_>,
+    cluster: &ClusterTrafficFeatures,
+    left_out: &[LeftOut],
+) -> Option<GrpcCheck> {
+    cluster.health_check.as_ref()?.active.as_ref()?.grpc.as_ref()?;
+    let mut check = GrpcCheck {
+        policy: source.policy.id.clone(),
+        replacement: None,
+    };
+    let Some(parent_policy) = source.parent_policy else {
+        return Some(check);
+    };
+    if grpc_check_path().get(&applied_spec(source.policy, left_out)).is_none() {
+        check.policy = parent_policy.id.clone();
+        return Some(check);
+    }
+
+    let spec = ParsedSpec::from_policy(parent_policy);
+    let mut inherited = translate_valid(parent_policy, None, &spec, self_contained_features)
+        .value
+        .cluster;
+    complete_cluster_features(view, source, &mut inherited);
+    let active = inherited.health_check.and_then(|checks| checks.active);
+    check.replacement = active.filter(|active| active.grpc.is_none());
+    Some(check)
 }
 
 /// The missing prerequisite for global rate limiting, if any.

@@ -5,13 +5,13 @@ use gateway_ir::traffic::request_buffer::RequestBuffer;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
 use crate::engine::view::TrackedResources;
-use crate::policies::cluster_settings::FaultCollector;
+use crate::policies::setting_fault::FaultCollector;
 
 /// The buffer; none where its limit can't be used.
 pub(super) fn request_buffer(
     view: &TrackedResources<'_>,
     spec: &Spec,
-    faults: &mut FaultCollector<'_>,
+    faults: &mut FaultCollector,
 ) -> Option<RequestBuffer> {
     const PATH: [&str; 2] = ["requestBuffer", "limit"];
     let Spec { limit, mode } = spec;

@@ -7,12 +7,12 @@ use gateway_ir::stat_name::without_dots;
 use gateway_ir::traffic::telemetry::{BackendMetrics, BackendTelemetry, BackendTracing};
 use gateway_ir::values::substitution_format::check_log_format;
 
-use crate::policies::cluster_settings::FaultCollector;
+use crate::policies::setting_fault::FaultCollector;
 
 /// The placeholders allowed in a route's stat name.
 const COMMANDS: [&str; 4] = ["%ROUTE_NAME%", "%ROUTE_NAMESPACE%", "%ROUTE_KIND%", "%ROUTE_RULE_NAME%"];
 
-pub(super) fn telemetry(spec: &Spec, faults: &mut FaultCollector<'_>) -> BackendTelemetry {
+pub(super) fn telemetry(spec: &Spec, faults: &mut FaultCollector) -> BackendTelemetry {
     let Spec { tracing, metrics } = spec;
     BackendTelemetry {
         tracing: tracing.as_ref().map(|spec| self::tracing(spec, faults)),
@@ -20,7 +20,7 @@ pub(super) fn telemetry(spec: &Spec, faults: &mut FaultCollector<'_>) -> Backend
     }
 }
 
-fn metrics(spec: &MetricsSpec, faults: &mut FaultCollector<'_>) -> BackendMetrics {
+fn metrics(spec: &MetricsSpec, faults: &mut FaultCollector) -> BackendMetrics {
     let MetricsSpec { route_stat_name } = spec;
     if let Some(pattern) = route_stat_name {
         let without_commands = replace_commands(pattern, [""; 4]);
@@ -29,7 +29,7 @@ fn metrics(spec: &MetricsSpec, faults: &mut FaultCollector<'_>) -> BackendMetric
                 "has a % that does not start a supported operator: {}",
                 COMMANDS.join(", ")
             );
-            faults.reject(&["telemetry", "metrics", "routeStatName"], message);
+            faults.leave_out(&["telemetry", "metrics", "routeStatName"], message);
         }
     }
     BackendMetrics {
@@ -47,13 +47,13 @@ fn replace_commands(pattern: &str, values: [&str; 4]) -> String {
 }
 
 /// Checks the format string under `key` of the tracing setting `field`.
-fn check_format(field: &str, key: &str, format: &str, faults: &mut FaultCollector<'_>) {
+fn check_format(field: &str, key: &str, format: &str, faults: &mut FaultCollector) {
     if let Err(message) = check_log_format(format) {
-        faults.reject(&["telemetry", "tracing", field, key], format!("{format:?} {message}"));
+        faults.leave_out(&["telemetry", "tracing", field, key], format!("{format:?} {message}"));
     }
 }
 
-fn tracing(spec: &TracingSpec, faults: &mut FaultCollector<'_>) -> BackendTracing {
+fn tracing(spec: &TracingSpec, faults: &mut FaultCollector) -> BackendTracing {
     let TracingSpec {
         sampling_fraction,
         client_sampling_fraction,

@@ -3,9 +3,9 @@
 use gateway_api::backend_traffic_policy::{ConnectConfig as ConnectSpec, ProtocolUpgradeConfig as Spec};
 use gateway_ir::traffic::upgrade::{ConnectConfig, HttpUpgradeConfig};
 
-use crate::policies::cluster_settings::FaultCollector;
+use crate::policies::setting_fault::FaultCollector;
 
-pub(super) fn upgrades(specs: &[Spec], faults: &mut FaultCollector<'_>) -> Vec<HttpUpgradeConfig> {
+pub(super) fn upgrades(specs: &[Spec], faults: &mut FaultCollector) -> Vec<HttpUpgradeConfig> {
     let mut upgrades: Vec<HttpUpgradeConfig> = Vec::new();
     for wanted in specs.iter().map(upgrade) {
         match upgrades

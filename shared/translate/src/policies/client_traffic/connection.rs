@@ -5,17 +5,18 @@ use gateway_api::client_traffic_policy::connection::{
     ClientConnection as ConnectionSpec, ClientTimeout as TimeoutSpec, ConnectionLimit as LimitSpec,
     HttpClientTimeout as HttpTimeoutSpec, TcpClientTimeout as TcpTimeoutSpec,
 };
-use gateway_api::diagnostic::Diagnostic;
 use gateway_ir::listener::client_connection::{
     ClientConnection, ClientTimeout, ConnectionLimit, HttpClientTimeout, TcpClientTimeout, TcpKeepalive,
 };
 use gateway_ir::listener::client_settings::ProxyProtocolSettings;
 
 use crate::listeners::ir_listener::IrListener;
-use crate::policies::cluster_settings::{FaultCollector, keepalive};
+use crate::policies::cluster_settings::keepalive;
+use crate::policies::setting_fault::FaultCollector;
+use crate::policies::setting_fault::FaultEffect::LeaveOut;
 
 /// What HTTP and TCP listeners have in common.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct ConnectionSettings {
     pub(super) keepalive: Option<TcpKeepalive>,
     pub(super) connection: Option<ClientConnection>,
@@ -45,13 +46,10 @@ impl ConnectionSettings {
 }
 
 /// Translates the settings common to HTTP and TCP listeners.
-pub(super) fn connection_settings(spec: &ClientTrafficPolicySpec, faults: &mut Vec<Diagnostic>) -> ConnectionSettings {
+pub(super) fn connection_settings(spec: &ClientTrafficPolicySpec, faults: &mut FaultCollector) -> ConnectionSettings {
     ConnectionSettings {
         keepalive: spec.tcp_keepalive.as_ref().map(keepalive),
-        connection: spec
-            .connection
-            .as_ref()
-            .map(|spec| connection(spec, &mut FaultCollector(faults))),
+        connection: spec.connection.as_ref().map(|spec| connection(spec, faults)),
         proxy_protocol: proxy_protocol(spec),
         timeout: spec.timeout.as_ref().map(timeout),
     }
@@ -68,7 +66,7 @@ pub(super) fn proxy_protocol(spec: &ClientTrafficPolicySpec) -> Option<ProxyProt
 }
 
 /// `socketBufferLimit` has no effect in Envoy Gateway either.
-fn connection(spec: &ConnectionSpec, faults: &mut FaultCollector<'_>) -> ClientConnection {
+fn connection(spec: &ConnectionSpec, faults: &mut FaultCollector) -> ClientConnection {
     let ConnectionSpec {
         connection_limit,
         buffer_limit,
@@ -77,13 +75,13 @@ fn connection(spec: &ConnectionSpec, faults: &mut FaultCollector<'_>) -> ClientC
     } = spec;
     ClientConnection {
         limit: connection_limit.as_ref().map(|spec| limit(spec, faults)),
-        buffer_limit: faults.check_bytes(&["spec", "connection", "bufferLimit"], buffer_limit.as_ref()),
+        buffer_limit: faults.check_byte_limit(&["connection", "bufferLimit"], buffer_limit.as_ref()),
         max_accept_per_socket_event: *max_accept_per_socket_event,
     }
 }
 
-fn limit(spec: &LimitSpec, faults: &mut FaultCollector<'_>) -> ConnectionLimit {
-    const JITTER: [&str; 4] = ["spec", "connection", "connectionLimit", "maxConnectionDurationJitter"];
+fn limit(spec: &LimitSpec, faults: &mut FaultCollector) -> ConnectionLimit {
+    const JITTER: [&str; 3] = ["connection", "connectionLimit", "maxConnectionDurationJitter"];
     let LimitSpec {
         value,
         close_delay,
@@ -92,9 +90,9 @@ fn limit(spec: &LimitSpec, faults: &mut FaultCollector<'_>) -> ConnectionLimit {
         max_requests_per_connection,
         max_stream_duration,
     } = spec;
-    faults.check_range(&JITTER, *max_connection_duration_jitter, 0..=100);
+    faults.check_range(LeaveOut, &JITTER, *max_connection_duration_jitter, 0..=100);
     if max_connection_duration_jitter.is_some() && max_connection_duration.is_none() {
-        faults.reject(
+        faults.leave_out(
             &JITTER,
             "needs maxConnectionDuration: set that too, or remove the jitter",
         );

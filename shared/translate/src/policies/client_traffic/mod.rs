@@ -25,7 +25,7 @@ pub(crate) use self::shared_ports::{PortNeighbour, SharedPorts};
 use self::socket::{PortOwner, SocketSettings};
 use self::targeted_policy::{OwnerSettings, Placement, TargetedPolicy};
 use super::enforcement::{FailClosedCause, FailClosedScope};
-use super::{cluster_settings, dispensable};
+use super::left_out::translate_valid;
 use crate::engine::view::TrackedResources;
 use crate::listeners::candidate::GatewayInput;
 use crate::listeners::ir_listener::IrListener;
@@ -58,7 +58,9 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
                     // Any setting may be what Envoy rejected. The fault closes the listener's routes.
                     spec.value = ClientTrafficPolicySpec::default();
                 }
-                let left_out = dispensable::leave_out_invalid(&mut spec, &attached.policy.spec, dispensable_faults);
+                let connection = translate_valid(attached.policy, None, &spec, connection::connection_settings);
+                let versions = translate_valid(attached.policy, None, &spec, requests::version_settings);
+                let left_out = versions.left_out.iter().chain(&connection.left_out);
                 winners
                     .entry((&parent.name, attached.section))
                     .or_insert(policies.len());
@@ -67,7 +69,9 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
                     index,
                     attached,
                     spec,
-                    faults: left_out,
+                    faults: left_out.map(|setting| setting.fault.clone()).collect(),
+                    connection,
+                    versions,
                     warnings: Vec::new(),
                     default_host_from_routes: Vec::new(),
                     uncovered: FxHashMap::default(),
@@ -299,18 +303,4 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
         }
         overridden
     }
-}
-
-/// The faults of the fields that contain a [`dispensable`] setting.
-fn dispensable_faults(spec: &ClientTrafficPolicySpec) -> Vec<Diagnostic> {
-    let mut http2_faults = Vec::new();
-    if let Some(settings) = &spec.http2 {
-        cluster_settings::http2(settings, &mut http2_faults);
-    }
-    let mut faults = http2_faults.into_iter().map(|fault| fault.within("spec")).collect();
-    connection::connection_settings(spec, &mut faults);
-    if let Some(settings) = &spec.http3 {
-        requests::http3(settings, &mut faults);
-    }
-    faults
 }

@@ -9,12 +9,14 @@ use gateway_api::client_traffic_policy::{
 };
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_ir::listener::client_connection::ClientConnection;
-use gateway_ir::listener::client_settings::{Http1Settings, Http3Settings, Http10Settings};
+use gateway_ir::listener::client_settings::{Http1Settings, Http2Settings, Http3Settings, Http10Settings};
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::values::{AddressRange, address_range};
 
 use crate::policies::attachment::spec::INVALID;
-use crate::policies::cluster_settings::{FaultCollector, http2};
+use crate::policies::cluster_settings::http2;
+use crate::policies::setting_fault::FaultCollector;
+use crate::policies::setting_fault::FaultEffect::{Close, LeaveOut};
 use crate::policies::string_match::string_matches;
 
 const PORTS: RangeInclusive<u32> = 1..=65_535;
@@ -36,7 +38,9 @@ pub(super) fn apply(
     let proxy_protocol = spec.proxy_protocol.as_ref();
     listener.forward_proto_config = proxy_protocol.and_then(|settings| settings.forward_proto_config.clone());
     if let Some(config) = &listener.forward_proto_config {
-        check_forward_proto(config, &mut FaultCollector(faults));
+        let mut found = FaultCollector::default();
+        check_forward_proto(config, &mut found);
+        faults.extend(found.into_diagnostics());
     }
 
     listener.health_check.clone_from(&spec.health_check);
@@ -52,12 +56,6 @@ pub(super) fn apply(
         .http1
         .as_ref()
         .map(|settings| http1(settings, connection, &listener.hostnames, faults));
-    let mut http2_faults = Vec::new();
-    listener.http2 = spec
-        .http2
-        .as_ref()
-        .and_then(|settings| http2(settings, &mut http2_faults));
-    faults.extend(http2_faults.into_iter().map(|fault| fault.within("spec")));
 }
 
 fn check_trusted_cidrs(ranges: &[String], faults: &mut Vec<Diagnostic>) {
@@ -85,7 +83,7 @@ fn apply_path_settings(spec: &PathSpec, listener: &mut HttpListener) {
     }
 }
 
-fn check_forward_proto(config: &ForwardProtoConfig, faults: &mut FaultCollector<'_>) {
+fn check_forward_proto(config: &ForwardProtoConfig, faults: &mut FaultCollector) {
     const PATH: [&str; 3] = ["spec", "proxyProtocol", "forwardProtoConfig"];
     let ForwardProtoConfig {
         https_destination_ports: https,
@@ -95,17 +93,31 @@ fn check_forward_proto(config: &ForwardProtoConfig, faults: &mut FaultCollector<
         faults.reject(&PATH, "set httpsDestinationPorts, httpDestinationPorts or both");
     }
     for port in https.iter().chain(http) {
-        faults.check_range(&PATH, Some(*port), PORTS);
+        faults.check_range(Close, &PATH, Some(*port), PORTS);
     }
     if let Some(port) = https.iter().find(|port| http.contains(port)) {
         faults.reject(&PATH, format!("port {port} is in both lists: remove it from one"));
     }
 }
 
-/// The HTTP/3 settings of a listener that can serve it.
-pub(super) fn http3(spec: &Http3Spec, faults: &mut Vec<Diagnostic>) -> Http3Settings {
+/// The settings for HTTP/2 and HTTP/3.
+#[derive(Debug)]
+pub(super) struct VersionSettings {
+    pub(super) http2: Option<Http2Settings>,
+    /// For a listener that can serve it.
+    pub(super) http3: Option<Http3Settings>,
+}
+
+pub(super) fn version_settings(spec: &ClientTrafficPolicySpec, faults: &mut FaultCollector) -> VersionSettings {
+    VersionSettings {
+        http2: spec.http2.as_ref().and_then(|settings| http2(settings, faults)),
+        http3: spec.http3.as_ref().map(|settings| http3(settings, faults)),
+    }
+}
+
+fn http3(spec: &Http3Spec, faults: &mut FaultCollector) -> Http3Settings {
     let Http3Spec { advertised_port } = spec;
-    FaultCollector(faults).check_range(&["spec", "http3", "advertisedPort"], *advertised_port, PORTS);
+    faults.check_range(LeaveOut, &["http3", "advertisedPort"], *advertised_port, PORTS);
     Http3Settings {
         advertised_port: advertised_port.filter(|port| PORTS.contains(port)),
     }

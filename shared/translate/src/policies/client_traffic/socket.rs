@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::connection::{ConnectionSettings, connection_settings};
 use super::tenant::{OVERRIDDEN, path};
+use crate::policies::setting_fault::FaultCollector;
 
 /// What one policy sets for the socket.
 #[derive(Debug, Default)]
@@ -46,7 +47,7 @@ impl SocketSettings {
             connection,
             proxy_protocol,
             timeout,
-        } = connection_settings(spec, &mut Vec::new());
+        } = connection_settings(spec, &mut FaultCollector::default());
         Self {
             proxy_protocol,
             keepalive,

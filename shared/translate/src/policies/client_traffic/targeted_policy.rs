@@ -9,7 +9,8 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::tls::TlsConfig;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::connection::{self, ConnectionSettings};
+use super::connection::ConnectionSettings;
+use super::requests::VersionSettings;
 use super::shared_ports::{PortNeighbour, SharedPorts};
 use super::socket::{PortOwner, SocketSettings};
 use super::{default_host, headers, http3, requests, tenant, tls};
@@ -22,6 +23,7 @@ use crate::policies::attachment::decision::PolicyDecision;
 use crate::policies::attachment::deprecated;
 use crate::policies::attachment::spec::ParsedSpec;
 use crate::policies::enforcement::{FailClosedCause, FailClosedScope};
+use crate::policies::left_out::ValidSettings;
 
 /// A policy at one target.
 #[derive(Debug)]
@@ -31,6 +33,10 @@ pub(super) struct TargetedPolicy<'p, 'a> {
     pub(super) index: usize,
     pub(super) attached: &'p AttachedPolicy<'a>,
     pub(super) spec: ParsedSpec<ClientTrafficPolicySpec>,
+    /// Its settings for connections, which are the same at every listener.
+    pub(super) connection: ValidSettings<ConnectionSettings>,
+    /// Likewise, those for HTTP/2 and HTTP/3.
+    pub(super) versions: ValidSettings<VersionSettings>,
     /// Its faults at the listeners it applies to. They may repeat, as may the warnings.
     pub(super) faults: Vec<Diagnostic>,
     /// Its settings that don't apply as written at those listeners.
@@ -164,7 +170,8 @@ impl TargetedPolicy<'_, '_> {
             faults: self.spec.faults.clone(),
             warnings: Vec::new(),
         };
-        let mut connection = connection::connection_settings(&self.spec.value, &mut found.faults);
+        found.faults.extend_from_slice(&self.connection.closing);
+        let mut connection = self.connection.value.clone();
 
         let tls = match ir_listener {
             IrListener::Http(listener) => {
@@ -234,6 +241,8 @@ impl TargetedPolicy<'_, '_> {
     ) {
         let spec = &self.spec.value;
         requests::apply(spec, connection.connection.as_ref(), listener, &mut found.faults);
+        listener.http2.clone_from(&self.versions.value.http2);
+        found.faults.extend_from_slice(&self.versions.closing);
         if default_host::is_from_routes(listener) {
             self.default_host_from_routes.push(listener.core.name.clone());
         }
@@ -286,12 +295,12 @@ impl TargetedPolicy<'_, '_> {
         listener: &mut HttpListener,
         found: &mut Diagnostics,
     ) {
-        let (Some(settings), Some(tls)) = (&self.spec.value.http3, &listener.tls) else {
+        let (Some(settings), Some(tls)) = (&self.versions.value.http3, &listener.tls) else {
             return;
         };
         match http3::obstacle(placement.listener, tls, placement.udp_listener, envoy) {
             Some(warning) => found.warnings.push(warning),
-            None => listener.http3 = Some(requests::http3(settings, &mut found.faults)),
+            None => listener.http3 = Some(settings.clone()),
         }
     }
 
@@ -319,6 +328,8 @@ impl TargetedPolicy<'_, '_> {
             index,
             attached: &AttachedPolicy { policy, section },
             spec: _,
+            connection: _,
+            versions: _,
             faults,
             warnings,
             default_host_from_routes,

@@ -5,12 +5,13 @@ use gateway_api::backend::circuit_breaker::{
 };
 use gateway_ir::traffic::circuit_breaker::{CircuitBreaker, PerEndpointCircuitBreakers, RetryBudget};
 
-use super::FaultCollector;
+use crate::policies::setting_fault::FaultCollector;
+use crate::policies::setting_fault::FaultEffect::Close;
 
 /// The default `minRetryConcurrency`.
 const DEFAULT_MIN_RETRY_CONCURRENCY: u32 = 3;
 
-pub(super) fn circuit_breaker(spec: &Spec, faults: &mut FaultCollector<'_>) -> CircuitBreaker {
+pub(super) fn circuit_breaker(spec: &Spec, faults: &mut FaultCollector) -> CircuitBreaker {
     let Spec {
         max_connections,
         max_pending_requests,
@@ -20,7 +21,7 @@ pub(super) fn circuit_breaker(spec: &Spec, faults: &mut FaultCollector<'_>) -> C
         per_endpoint,
         retry_budget,
     } = spec;
-    let mut limit = |field: &str, value: Option<i64>| faults.check_u32(&["circuitBreaker", field], value);
+    let mut limit = |field: &str, value: Option<i64>| faults.check_u32(Close, &["circuitBreaker", field], value);
     CircuitBreaker {
         max_connections: limit("maxConnections", *max_connections),
         max_pending_requests: limit("maxPendingRequests", *max_pending_requests),
@@ -32,14 +33,18 @@ pub(super) fn circuit_breaker(spec: &Spec, faults: &mut FaultCollector<'_>) -> C
     }
 }
 
-fn per_endpoint_limits(spec: &PerEndpointSpec, faults: &mut FaultCollector<'_>) -> PerEndpointCircuitBreakers {
+fn per_endpoint_limits(spec: &PerEndpointSpec, faults: &mut FaultCollector) -> PerEndpointCircuitBreakers {
     let PerEndpointSpec { max_connections } = spec;
     PerEndpointCircuitBreakers {
-        max_connections: faults.check_u32(&["circuitBreaker", "perEndpoint", "maxConnections"], *max_connections),
+        max_connections: faults.check_u32(
+            Close,
+            &["circuitBreaker", "perEndpoint", "maxConnections"],
+            *max_connections,
+        ),
     }
 }
 
-fn budget(spec: &BudgetSpec, faults: &mut FaultCollector<'_>) -> RetryBudget {
+fn budget(spec: &BudgetSpec, faults: &mut FaultCollector) -> RetryBudget {
     let BudgetSpec {
         percent,
         min_retry_concurrency,

@@ -9,32 +9,33 @@ use gateway_api::duration::Duration;
 use gateway_ir::listener::client_connection::TcpKeepalive;
 use gateway_ir::traffic::connection::{BackendConnection, Dns, Preconnect, ProxyProtocol};
 
-use super::FaultCollector;
+use crate::policies::setting_fault::FaultCollector;
+use crate::policies::setting_fault::FaultEffect::LeaveOut;
 
 /// Envoy requires a DNS refresh rate longer than this.
 const SHORTEST_REFRESH: Duration = Duration::from_millis(1);
 
 /// `socketBufferLimit` has no effect in Envoy Gateway either.
-pub(super) fn connection(spec: &ConnectionSpec, faults: &mut FaultCollector<'_>) -> BackendConnection {
+pub(super) fn connection(spec: &ConnectionSpec, faults: &mut FaultCollector) -> BackendConnection {
     let ConnectionSpec {
         buffer_limit,
         socket_buffer_limit: _,
         preconnect,
     } = spec;
     BackendConnection {
-        buffer_limit: faults.check_bytes(&["connection", "bufferLimit"], buffer_limit.as_ref()),
+        buffer_limit: faults.check_byte_limit(&["connection", "bufferLimit"], buffer_limit.as_ref()),
         preconnect: preconnect.as_ref().map(|spec| preconnect_policy(spec, faults)),
     }
 }
 
-fn preconnect_policy(spec: &PreconnectPolicy, faults: &mut FaultCollector<'_>) -> Preconnect {
+fn preconnect_policy(spec: &PreconnectPolicy, faults: &mut FaultCollector) -> Preconnect {
     let &PreconnectPolicy {
         per_endpoint_percent,
         predictive_percent,
     } = spec;
     let path = |field| ["connection", "preconnect", field];
-    faults.check_range(&path("perEndpointPercent"), per_endpoint_percent, 100..=300);
-    faults.check_range(&path("predictivePercent"), predictive_percent, 100..=300);
+    faults.check_range(LeaveOut, &path("perEndpointPercent"), per_endpoint_percent, 100..=300);
+    faults.check_range(LeaveOut, &path("predictivePercent"), predictive_percent, 100..=300);
     Preconnect {
         per_endpoint_percent,
         predictive_percent,
@@ -70,14 +71,14 @@ pub(super) fn proxy_protocol(spec: &ProxyProtocolSpec) -> ProxyProtocol {
 }
 
 /// Leaves `name` empty. It identifies shared DNS caches, and callers that need it set it.
-pub(super) fn dns(spec: &DnsSpec, faults: &mut FaultCollector<'_>) -> Dns {
+pub(super) fn dns(spec: &DnsSpec, faults: &mut FaultCollector) -> Dns {
     let DnsSpec {
         dns_refresh_rate,
         respect_dns_ttl,
         lookup_family,
     } = spec;
     if dns_refresh_rate.is_some_and(|rate| rate <= SHORTEST_REFRESH) {
-        faults.reject(&["dns", "dnsRefreshRate"], "must be longer than 1ms");
+        faults.leave_out(&["dns", "dnsRefreshRate"], "must be longer than 1ms");
     }
     Dns {
         dns_refresh_rate: *dns_refresh_rate,

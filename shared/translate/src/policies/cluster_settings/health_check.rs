@@ -9,6 +9,7 @@ use gateway_api::backend::health_check::{
     PassiveHealthCheck as PassiveSpec, TcpActiveHealthChecker as TcpSpec,
 };
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
+use gateway_api::duration::Duration;
 use gateway_api::envoy_gateway::behavior::Conventions;
 use gateway_api::envoy_proxy::envoy_version::EnvoyFeature;
 use gateway_ir::destination::DestinationSetting;
@@ -17,20 +18,21 @@ use gateway_ir::traffic::health_check::{
     OutlierDetection, TcpHealthChecker,
 };
 
-use super::FaultCollector;
 use crate::policies::attachment::spec::INVALID;
+use crate::policies::setting_fault::FaultEffect::LeaveOut;
+use crate::policies::setting_fault::{FaultCollector, SettingFault, field_path};
 use crate::telemetry::health_check_log;
 
 /// The default expected status of a healthy backend.
 const OK: u16 = 200;
 
-pub(super) fn health_check(spec: &Spec, faults: &mut FaultCollector<'_>) -> HealthCheck {
+pub(super) fn health_check(spec: &Spec, faults: &mut FaultCollector) -> HealthCheck {
     let Spec {
         active,
         passive,
         panic_threshold,
     } = spec;
-    faults.check_range(&["healthCheck", "panicThreshold"], *panic_threshold, 0..=100);
+    faults.check_range(LeaveOut, &["healthCheck", "panicThreshold"], *panic_threshold, 0..=100);
     HealthCheck {
         active: active.as_ref().map(|spec| self::active(spec, faults)),
         passive: passive.as_ref().map(|spec| self::passive(spec, faults)),
@@ -70,7 +72,7 @@ pub(in crate::policies) fn grpc_check_fault(backend: Option<&DestinationSetting>
     Diagnostic::new(grpc_check_path(), INVALID, message)
 }
 
-fn passive(spec: &PassiveSpec, faults: &mut FaultCollector<'_>) -> OutlierDetection {
+fn passive(spec: &PassiveSpec, faults: &mut FaultCollector) -> OutlierDetection {
     let PassiveSpec {
         split_external_local_origin_errors,
         interval,
@@ -83,11 +85,20 @@ fn passive(spec: &PassiveSpec, faults: &mut FaultCollector<'_>) -> OutlierDetect
         always_eject_one_endpoint,
     } = spec;
     let path = |field| ["healthCheck", "passive", field];
-    faults.check_positive(&path("interval"), *interval);
-    faults.check_positive(&path("baseEjectionTime"), *base_ejection_time);
-    let max_ejection_percent = faults.check_u32(&path("maxEjectionPercent"), max_ejection_percent.map(i64::from));
-    faults.check_range(&path("maxEjectionPercent"), max_ejection_percent, 0..=100);
+    if interval.is_some_and(|interval| interval <= Duration::ZERO) {
+        let fault = SettingFault::new(LeaveOut, field_path(&path("interval")), "must be longer than 0s");
+        // The CRD's default differs from Envoy's.
+        faults.push(fault.with_default("3s"));
+    }
+    faults.check_positive(LeaveOut, &path("baseEjectionTime"), *base_ejection_time);
+    let max_ejection_percent = faults.check_u32(
+        LeaveOut,
+        &path("maxEjectionPercent"),
+        max_ejection_percent.map(i64::from),
+    );
+    faults.check_range(LeaveOut, &path("maxEjectionPercent"), max_ejection_percent, 0..=100);
     faults.check_range(
+        LeaveOut,
         &path("failurePercentageThreshold"),
         *failure_percentage_threshold,
         0..=100,
@@ -105,7 +116,7 @@ fn passive(spec: &PassiveSpec, faults: &mut FaultCollector<'_>) -> OutlierDetect
     }
 }
 
-fn active(spec: &ActiveSpec, faults: &mut FaultCollector<'_>) -> ActiveHealthCheck {
+fn active(spec: &ActiveSpec, faults: &mut FaultCollector) -> ActiveHealthCheck {
     let ActiveSpec {
         timeout,
         interval,
@@ -121,8 +132,8 @@ fn active(spec: &ActiveSpec, faults: &mut FaultCollector<'_>) -> ActiveHealthChe
         health_check_log,
     } = spec;
     let path = |field| ["healthCheck", "active", field];
-    faults.check_positive(&path("timeout"), *timeout);
-    faults.check_positive(&path("interval"), *interval);
+    faults.check_positive(LeaveOut, &path("timeout"), *timeout);
+    faults.check_positive(LeaveOut, &path("interval"), *interval);
     let mut check = ActiveHealthCheck {
         timeout: *timeout,
         interval: *interval,
@@ -145,19 +156,19 @@ fn active(spec: &ActiveSpec, faults: &mut FaultCollector<'_>) -> ActiveHealthChe
     }
     if check.http.as_ref().and_then(|http| http.method.as_deref()) == Some("CONNECT") {
         let path = ["healthCheck", "active", "http", "method"];
-        faults.reject(&path, "Envoy can't check health with CONNECT; use GET");
+        faults.leave_out(&path, "Envoy can't check health with CONNECT; use GET");
     }
     check
 }
 
-fn port_override(spec: &OverridesSpec, faults: &mut FaultCollector<'_>) -> HealthCheckOverrides {
+fn port_override(spec: &OverridesSpec, faults: &mut FaultCollector) -> HealthCheckOverrides {
     let OverridesSpec { port } = spec;
     let port = port.and_then(|port| u16::try_from(port).ok()).unwrap_or(0);
     if port == 0 {
-        faults.reject(
-            &["healthCheck", "active", "overrides", "port"],
-            "must be a port from 1 to 65535",
-        );
+        let overrides = field_path(&["healthCheck", "active", "overrides"]);
+        let path = overrides.clone().child("port");
+        let message = "must be a port from 1 to 65535";
+        faults.push(SettingFault::leaving_out(vec![path.clone(), overrides], path, message));
     }
     HealthCheckOverrides { port: port.into() }
 }

@@ -6,18 +6,21 @@ use gateway_api::backend::load_balancer::{
     LoadBalancer as Spec, LoadBalancerType, OutOfBandReporting as ReportingSpec, PreferLocalZone as PreferSpec,
     QueryParam, SlowStart as SlowStartSpec, WeightedZoneConfig as ZoneSpec, ZoneAware,
 };
+use gateway_api::diagnostic::FieldPath;
 use gateway_ir::traffic::load_balancer::{
     BackendUtilization, ConsistentHash, EndpointOverride, EndpointOverrideExtractFrom, ForceLocalZone, LeastRequest,
     LoadBalancer, OutOfBandReporting, PreferLocalZone, Random, RoundRobin, SlowStart, WeightedZoneConfig,
 };
 
-use super::FaultCollector;
+use crate::policies::setting_fault::FaultEffect::LeaveOut;
+use crate::policies::setting_fault::{FaultCollector, SettingFault, field_path};
 
 /// The largest consistent hash table size that Envoy accepts.
 const MAX_TABLE_SIZE: u64 = 5_000_011;
+const NEEDS_NAME: &str = "a consistent hash of this type requires a name to hash on";
 
 /// The load balancer; `None` for a dynamic module, which Envoy Gateway ignores too.
-pub(super) fn load_balancer(spec: &Spec, faults: &mut FaultCollector<'_>) -> Option<LoadBalancer> {
+pub(super) fn load_balancer(spec: &Spec, faults: &mut FaultCollector) -> Option<LoadBalancer> {
     let Spec {
         r#type,
         consistent_hash,
@@ -42,6 +45,10 @@ pub(super) fn load_balancer(spec: &Spec, faults: &mut FaultCollector<'_>) -> Opt
                 slow_start,
                 ..utilization
             });
+        }
+        // The zones come from a merged policy, and may keep traffic from a place.
+        LoadBalancerType::DynamicModule if zone_aware.is_some() => {
+            translated.least_request = Some(LeastRequest { slow_start });
         }
         LoadBalancerType::DynamicModule => return None,
     }
@@ -135,8 +142,7 @@ fn out_of_band_reporting(spec: &ReportingSpec) -> OutOfBandReporting {
     }
 }
 
-fn hash(spec: Option<&HashSpec>, faults: &mut FaultCollector<'_>) -> ConsistentHash {
-    const PATH: [&str; 2] = ["loadBalancer", "consistentHash"];
+fn hash(spec: Option<&HashSpec>, faults: &mut FaultCollector) -> ConsistentHash {
     let Some(HashSpec {
         r#type,
         header,
@@ -146,7 +152,13 @@ fn hash(spec: Option<&HashSpec>, faults: &mut FaultCollector<'_>) -> ConsistentH
         table_size,
     }) = spec
     else {
-        faults.reject(&PATH, "is required: set the request attribute to hash on");
+        let algorithm = vec![field_path(&["loadBalancer", "type"])];
+        let fault = SettingFault::leaving_out(
+            algorithm,
+            hash_path(),
+            "is required: set the request attribute to hash on",
+        );
+        faults.push(fault.with_default(LoadBalancerType::LeastRequest.as_str()));
         return ConsistentHash::default();
     };
     if let Some(size) = table_size {
@@ -157,47 +169,65 @@ fn hash(spec: Option<&HashSpec>, faults: &mut FaultCollector<'_>) -> ConsistentH
         table_size: *table_size,
         ..ConsistentHash::default()
     };
-    let has_names = match r#type {
-        ConsistentHashType::SourceIp => {
-            translated.source_ip = Some(true);
-            true
-        }
+    match r#type {
+        ConsistentHashType::SourceIp => translated.source_ip = Some(true),
         ConsistentHashType::Header => {
             translated.headers = header.iter().cloned().collect();
-            all_named(&translated.headers, |Header { name }| name)
+            check_name("header", header.as_ref().map(|Header { name }| name), faults);
         }
         ConsistentHashType::Headers => {
             translated.headers = headers.iter().flatten().cloned().collect();
-            all_named(&translated.headers, |Header { name }| name)
+            check_names("headers", headers, |Header { name }| name, faults);
         }
         ConsistentHashType::Cookie => {
             translated.cookie.clone_from(cookie);
-            all_named(cookie.as_slice(), |Cookie { name, .. }| name)
+            check_name("cookie", cookie.as_ref().map(|Cookie { name, .. }| name), faults);
         }
         ConsistentHashType::QueryParams => {
             translated.query_params = query_params.iter().flatten().cloned().collect();
-            all_named(&translated.query_params, |QueryParam { name }| name)
+            check_names("queryParams", query_params, |QueryParam { name }| name, faults);
         }
-    };
-    if !has_names {
-        faults.reject(&PATH, format!("type {} requires a name to hash on", r#type.as_str()));
     }
     translated
 }
 
-fn check_table_size(size: u64, faults: &mut FaultCollector<'_>) {
+fn hash_path() -> FieldPath {
+    field_path(&["loadBalancer", "consistentHash"])
+}
+
+fn check_table_size(size: u64, faults: &mut FaultCollector) {
     if size <= MAX_TABLE_SIZE && is_prime(size) {
         return;
     }
     let message = format!("{size} must be a prime number no larger than {MAX_TABLE_SIZE}");
     // Users often pick a power of two; suggest the next prime.
     let next_prime = (size..=MAX_TABLE_SIZE).find(|candidate| is_prime(*candidate));
-    faults.reject_with_suggestion(&["loadBalancer", "consistentHash", "tableSize"], message, next_prime);
+    faults.push(SettingFault::new(LeaveOut, hash_path().child("tableSize"), message).with_suggestion(next_prime));
 }
 
-/// Whether there are attributes to hash on, and each has a name.
-fn all_named<T>(attributes: &[T], name: fn(&T) -> &String) -> bool {
-    !attributes.is_empty() && attributes.iter().all(|attribute| !name(attribute).is_empty())
+/// Checks that the attribute in `field` has a name.
+fn check_name(field: &str, name: Option<&String>, faults: &mut FaultCollector) {
+    if name.is_none_or(String::is_empty) {
+        faults.push(missing_name(hash_path().child(field).child("name")));
+    }
+}
+
+/// Checks that the list `field` has attributes, and that each has a name.
+fn check_names<T>(field: &str, attributes: &[Option<T>], name: fn(&T) -> &String, faults: &mut FaultCollector) {
+    let list = hash_path().child(field);
+    for (index, attribute) in attributes.iter().enumerate() {
+        if attribute.as_ref().is_some_and(|attribute| name(attribute).is_empty()) {
+            faults.push(SettingFault::new(LeaveOut, list.clone().item(index), NEEDS_NAME));
+        }
+    }
+    if attributes.iter().all(Option::is_none) {
+        faults.push(missing_name(list));
+    }
+}
+
+/// The fault for a hash that gets no name from the field at `path`. Without another policy's name, there is no hash.
+fn missing_name(path: FieldPath) -> SettingFault {
+    SettingFault::leaving_out(vec![path.clone(), hash_path()], path, NEEDS_NAME)
 }
 
 fn is_prime(number: u64) -> bool {

@@ -15,20 +15,17 @@ use std::sync::Arc;
 pub(in crate::policies) use connection::keepalive;
 use gateway_api::backend::cluster_settings::ClusterSettings;
 use gateway_api::backend::health_check::ActiveHealthCheckerType;
-use gateway_api::diagnostic::{Diagnostic, FieldPath};
-use gateway_api::duration::Duration;
-use gateway_api::kubernetes::quantity::Quantity;
+use gateway_api::diagnostic::Diagnostic;
 use gateway_ir::destination::{AppProtocol, DestinationSetting, RouteDestination};
 use gateway_ir::traffic::{ClusterTrafficFeatures, TrafficFeatures};
 pub(in crate::policies) use health_check::{choose_protocol, grpc_check_fault, grpc_check_path};
 pub(in crate::policies) use http2::http2;
-use serde_json::Value;
 
-use crate::policies::attachment::spec::INVALID;
+use crate::policies::setting_fault::{FaultCollector, SettingFault, field_path};
 
 /// Translates `settings` to the IR. Faults are added to `faults`, with paths relative to the settings; if there are
 /// any, callers must not use the result.
-pub(crate) fn features(settings: &ClusterSettings, faults: &mut Vec<Diagnostic>) -> TrafficFeatures {
+pub(in crate::policies) fn features(settings: &ClusterSettings, faults: &mut FaultCollector) -> TrafficFeatures {
     let ClusterSettings {
         load_balancer,
         retry,
@@ -42,38 +39,35 @@ pub(crate) fn features(settings: &ClusterSettings, faults: &mut Vec<Diagnostic>)
         http1,
         http2,
     } = settings;
-    let mut faults = FaultCollector(faults);
     if http1.is_some() && has_grpc_health_check(settings) {
-        faults.reject(
-            &["healthCheck", "active"],
-            "a gRPC health check needs HTTP/2, so it can't be used with http1",
-        );
+        let check = field_path(&["healthCheck", "active"]);
+        let in_conflict = vec![check.clone(), field_path(&["http1"])];
+        let message = "a gRPC health check needs HTTP/2, so it can't be used with http1";
+        faults.push(SettingFault::leaving_out(in_conflict, check, message));
     }
     let cluster = ClusterTrafficFeatures {
         load_balancer: load_balancer
             .as_ref()
-            .and_then(|spec| load_balancer::load_balancer(spec, &mut faults)),
+            .and_then(|spec| load_balancer::load_balancer(spec, faults)),
         proxy_protocol: proxy_protocol.as_ref().map(connection::proxy_protocol),
         health_check: health_check
             .as_ref()
-            .map(|spec| health_check::health_check(spec, &mut faults)),
+            .map(|spec| health_check::health_check(spec, faults)),
         admission_control: None,
         circuit_breaker: circuit_breaker
             .as_ref()
-            .map(|spec| circuit_breaker::circuit_breaker(spec, &mut faults)),
-        timeout: timeout.as_ref().map(|spec| timeout::timeout(spec, &mut faults)),
+            .map(|spec| circuit_breaker::circuit_breaker(spec, faults)),
+        timeout: timeout.as_ref().map(|spec| timeout::timeout(spec, faults)),
         tcp_keepalive: tcp_keepalive.as_ref().map(keepalive),
-        backend_connection: connection
-            .as_ref()
-            .map(|spec| connection::connection(spec, &mut faults)),
+        backend_connection: connection.as_ref().map(|spec| connection::connection(spec, faults)),
         http1: http1.as_ref().map(http1::http1),
-        http2: http2.as_ref().and_then(|spec| self::http2(spec, faults.0)),
+        http2: http2.as_ref().and_then(|spec| self::http2(spec, faults)),
         http3: None,
-        dns: dns.as_ref().map(|spec| connection::dns(spec, &mut faults)),
+        dns: dns.as_ref().map(|spec| connection::dns(spec, faults)),
     };
     TrafficFeatures {
         cluster,
-        retry: retry.as_ref().map(|spec| Box::new(retry::retry(spec, &mut faults))),
+        retry: retry.as_ref().map(|spec| Box::new(retry::retry(spec, faults))),
         ..TrafficFeatures::default()
     }
 }
@@ -85,9 +79,9 @@ pub(crate) fn features(settings: &ClusterSettings, faults: &mut Vec<Diagnostic>)
 pub(crate) fn backend_settings_features(
     settings: Option<&ClusterSettings>,
 ) -> Result<Option<Arc<TrafficFeatures>>, Diagnostic> {
-    let mut faults = Vec::new();
+    let mut faults = FaultCollector::default();
     let features = settings.map(|settings| features(settings, &mut faults));
-    match faults.into_iter().next() {
+    match faults.into_diagnostics().next() {
         Some(fault) => Err(fault.within("backendSettings")),
         None => Ok(features.map(Arc::new)),
     }
@@ -130,97 +124,26 @@ fn has_grpc_health_check(settings: &ClusterSettings) -> bool {
 /// # Errors
 /// The first invalid setting, with its path in the configuration.
 pub fn of_rate_limit_service(settings: &ClusterSettings) -> Result<ClusterTrafficFeatures, Diagnostic> {
-    let mut faults = Vec::new();
+    let mut faults = FaultCollector::default();
     let cluster = features(settings, &mut faults).cluster;
-    match faults.into_iter().next() {
+    match faults.into_diagnostics().next() {
         Some(fault) => Err(fault.within("serviceSettings").within("rateLimit")),
         None => Ok(cluster),
-    }
-}
-
-/// Collects faults about invalid fields.
-pub(in crate::policies) struct FaultCollector<'f>(pub(in crate::policies) &'f mut Vec<Diagnostic>);
-
-impl FaultCollector<'_> {
-    /// Records that the field at `path` (outermost name first) is invalid.
-    pub(in crate::policies) fn reject(&mut self, path: &[&str], message: impl Into<String>) {
-        self.reject_with_suggestion(path, message, None::<Value>);
-    }
-
-    /// Like `reject`, with a suggested value if there is an obvious one.
-    pub(in crate::policies) fn reject_with_suggestion(
-        &mut self,
-        path: &[&str],
-        message: impl Into<String>,
-        suggestion: Option<impl Into<Value>>,
-    ) {
-        let mut fault = Diagnostic::new(FieldPath::root(), INVALID, message).with_suggestion(suggestion);
-        for field in path.iter().rev() {
-            fault = fault.within(*field);
-        }
-        self.0.push(fault);
-    }
-
-    /// Rejects a duration that isn't positive, as Envoy does.
-    pub(in crate::policies) fn check_positive(&mut self, path: &[&str], time: Option<Duration>) {
-        if time.is_some_and(|time| time <= Duration::ZERO) {
-            self.reject(path, "must be longer than 0s");
-        }
-    }
-
-    /// `value` as a `u32`; records a fault if it is out of range.
-    pub(in crate::policies) fn check_u32(&mut self, path: &[&str], value: Option<i64>) -> Option<u32> {
-        let value = value?;
-        let number = u32::try_from(value).ok();
-        if number.is_none() {
-            self.reject(path, format!("{value} isn't between 0 and {}", u32::MAX));
-        }
-        number
-    }
-
-    /// `size` in bytes; records a fault if that is no `u32`.
-    pub(in crate::policies) fn check_bytes(&mut self, path: &[&str], size: Option<&Quantity>) -> Option<u32> {
-        let size = size?;
-        let bytes = size.whole().and_then(|bytes| u32::try_from(bytes).ok());
-        if bytes.is_none() {
-            self.reject(
-                path,
-                format!("{size} must be a number of bytes below 4Gi, such as 32Ki"),
-            );
-        }
-        bytes
-    }
-
-    /// Rejects a value outside `allowed`.
-    pub(in crate::policies) fn check_range(
-        &mut self,
-        path: &[&str],
-        value: Option<u32>,
-        allowed: std::ops::RangeInclusive<u32>,
-    ) {
-        if let Some(value) = value
-            && !allowed.contains(&value)
-        {
-            self.reject(
-                path,
-                format!("{value} isn't between {} and {}", allowed.start(), allowed.end()),
-            );
-        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use gateway_documents::reading;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 
     fn faults(settings: Value) -> Vec<String> {
         let settings: ClusterSettings = reading::read(&settings).unwrap();
-        let mut faults = Vec::new();
+        let mut faults = FaultCollector::default();
         let _ = features(&settings, &mut faults);
-        faults.into_iter().map(|fault| fault.path.to_string()).collect()
+        faults.into_diagnostics().map(|fault| fault.path.to_string()).collect()
     }
 
     #[test]

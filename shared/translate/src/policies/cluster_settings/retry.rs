@@ -8,9 +8,10 @@ use gateway_api::backend::retry::{
 use gateway_api::duration::Duration;
 use gateway_ir::traffic::retry::{BackOffPolicy, PerRetryPolicy, Retry, RetryOn};
 
-use super::FaultCollector;
+use crate::policies::setting_fault::FaultEffect::LeaveOut;
+use crate::policies::setting_fault::{FaultCollector, SettingFault, field_path};
 
-pub(super) fn retry(spec: &Spec, faults: &mut FaultCollector<'_>) -> Retry {
+pub(super) fn retry(spec: &Spec, faults: &mut FaultCollector) -> Retry {
     let Spec {
         num_retries,
         num_attempts_per_priority,
@@ -18,7 +19,7 @@ pub(super) fn retry(spec: &Spec, faults: &mut FaultCollector<'_>) -> Retry {
         per_retry,
     } = spec;
     Retry {
-        num_retries: faults.check_u32(&["retry", "numRetries"], num_retries.map(i64::from)),
+        num_retries: faults.check_u32(LeaveOut, &["retry", "numRetries"], num_retries.map(i64::from)),
         num_attempts_per_priority: *num_attempts_per_priority,
         retry_on: retry_on.as_ref().and_then(|spec| retry_conditions(spec, faults)),
         per_retry: per_retry.as_ref().and_then(|spec| per_attempt(spec, faults)),
@@ -26,17 +27,16 @@ pub(super) fn retry(spec: &Spec, faults: &mut FaultCollector<'_>) -> Retry {
 }
 
 /// The retry triggers and status codes, sorted and deduplicated.
-fn retry_conditions(spec: &OnSpec, faults: &mut FaultCollector<'_>) -> Option<RetryOn> {
+fn retry_conditions(spec: &OnSpec, faults: &mut FaultCollector) -> Option<RetryOn> {
     let OnSpec {
         triggers,
         http_status_codes,
     } = spec;
-    for trigger in triggers {
+    for (index, trigger) in triggers.iter().enumerate() {
         if let TriggerEnum::Other(name) = trigger {
-            faults.reject(
-                &["retry", "retryOn", "triggers"],
-                format!("{name:?} is not a supported retry trigger"),
-            );
+            let path = field_path(&["retry", "retryOn", "triggers"]).item(index);
+            let message = format!("{name:?} is not a supported retry trigger");
+            faults.push(SettingFault::new(LeaveOut, path, message));
         }
     }
     let mut triggers = triggers.clone();
@@ -55,7 +55,7 @@ fn retry_conditions(spec: &OnSpec, faults: &mut FaultCollector<'_>) -> Option<Re
     })
 }
 
-fn per_attempt(spec: &PerRetrySpec, faults: &mut FaultCollector<'_>) -> Option<PerRetryPolicy> {
+fn per_attempt(spec: &PerRetrySpec, faults: &mut FaultCollector) -> Option<PerRetryPolicy> {
     let PerRetrySpec { timeout, back_off } = spec;
     let back_off = back_off.as_ref().and_then(|spec| back_off_policy(spec, faults));
     if timeout.is_none() && back_off.is_none() {
@@ -67,7 +67,7 @@ fn per_attempt(spec: &PerRetrySpec, faults: &mut FaultCollector<'_>) -> Option<P
     })
 }
 
-fn back_off_policy(spec: &BackOffSpec, faults: &mut FaultCollector<'_>) -> Option<BackOffPolicy> {
+fn back_off_policy(spec: &BackOffSpec, faults: &mut FaultCollector) -> Option<BackOffPolicy> {
     let BackOffSpec {
         base_interval,
         max_interval,
@@ -75,13 +75,28 @@ fn back_off_policy(spec: &BackOffSpec, faults: &mut FaultCollector<'_>) -> Optio
     let base_interval = base_interval.map(shortest_for_zero);
     let max_interval = max_interval.map(shortest_for_zero);
     let path = |field| ["retry", "perRetry", "backOff", field];
-    faults.check_positive(&path("baseInterval"), base_interval);
-    faults.check_positive(&path("maxInterval"), max_interval);
+    faults.check_positive(LeaveOut, &path("baseInterval"), base_interval);
+    faults.check_positive(LeaveOut, &path("maxInterval"), max_interval);
     match (base_interval, max_interval) {
         (None, None) => return None,
-        (None, Some(_)) => faults.reject(&path("baseInterval"), "is required when maxInterval is set"),
-        (Some(base), Some(longest)) if base > longest => {
-            faults.reject(&path("maxInterval"), "can't be less than baseInterval");
+        (None, Some(_)) => {
+            let longest = vec![field_path(&path("maxInterval"))];
+            let message = "is required when maxInterval is set";
+            faults.push(SettingFault::leaving_out(
+                longest,
+                field_path(&path("baseInterval")),
+                message,
+            ));
+        }
+        // A negative one has its fault already.
+        (Some(base), Some(longest)) if base > longest && longest > Duration::ZERO => {
+            let in_conflict = vec![field_path(&path("maxInterval")), field_path(&path("baseInterval"))];
+            let message = "maxInterval can't be less than baseInterval";
+            faults.push(SettingFault::leaving_out(
+                in_conflict,
+                field_path(&path("maxInterval")),
+                message,
+            ));
         }
         _ => {}
     }

@@ -3,10 +3,11 @@
 use gateway_api::backend::timeout::{HttpTimeout as HttpSpec, TcpTimeout as TcpSpec, Timeout as Spec};
 use gateway_ir::traffic::timeout::{ClusterHttpTimeout, HttpTimeout, TcpTimeout, Timeout};
 
-use super::FaultCollector;
+use crate::policies::setting_fault::FaultCollector;
+use crate::policies::setting_fault::FaultEffect::LeaveOut;
 
 /// Translates the backend timeouts.
-pub(super) fn timeout(spec: &Spec, faults: &mut FaultCollector<'_>) -> Timeout {
+pub(super) fn timeout(spec: &Spec, faults: &mut FaultCollector) -> Timeout {
     let Spec { tcp, http } = spec;
     Timeout {
         tcp: tcp.as_ref().and_then(|spec| tcp_timeout(spec, faults)),
@@ -15,9 +16,10 @@ pub(super) fn timeout(spec: &Spec, faults: &mut FaultCollector<'_>) -> Timeout {
 }
 
 /// `None` for an empty object, which Envoy Gateway leaves out.
-fn tcp_timeout(spec: &TcpSpec, faults: &mut FaultCollector<'_>) -> Option<TcpTimeout> {
+fn tcp_timeout(spec: &TcpSpec, faults: &mut FaultCollector) -> Option<TcpTimeout> {
     let TcpSpec { connect_timeout } = spec;
-    faults.check_positive(&["timeout", "tcp", "connectTimeout"], *connect_timeout);
+    // Only zero is invalid, and Envoy then has the default timeout.
+    faults.check_positive(LeaveOut, &["timeout", "tcp", "connectTimeout"], *connect_timeout);
     connect_timeout.map(|timeout| TcpTimeout {
         connect_timeout: Some(timeout),
     })

@@ -4,6 +4,7 @@ mod backend_traffic_policy;
 mod client_limits;
 mod client_traffic_policy;
 mod filter_configs;
+mod left_out_settings;
 mod lua;
 mod patches;
 mod policy_grants;
