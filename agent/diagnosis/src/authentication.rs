@@ -3,10 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_api::raw_object::RawKind;
-use gateway_ir::protection::CertificateRequirement;
+use gateway_ir::protection::{CertificateRequirement, ProtectionKind, Strength, protections_in};
 use gateway_ir::route::http::HttpRoute;
-use gateway_ir::security::SecurityFeatures;
 use gateway_ir::tls::TlsConfig;
 use gateway_pipeline::PipelineOutput;
 use gateway_resources::Resources;
@@ -16,7 +14,6 @@ use gateway_translate::policies::forward_auth;
 use gateway_translate::translate::Translation;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
-use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::outranking::OutrankedRoutes;
@@ -32,73 +29,34 @@ pub struct UnprotectedRoute {
     pub message: String,
 }
 
-/// What makes a route require authentication.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Requirement {
-    /// This field of a SecurityPolicy.
-    Policy(&'static str),
-    /// An ExternalAuth filter on the rule, or on all its backends.
-    Filter,
-    /// The script that `convert` writes for `auth-url`.
-    ForwardAuth,
-    /// The listener's validation of client certificates.
-    ClientCertificate,
-}
-
-/// The fields of a SecurityPolicy that authenticate requests, each with whether it is in effect.
-fn policy_fields(features: &SecurityFeatures) -> [(&'static str, bool); 5] {
-    let SecurityFeatures {
-        cors: _,
-        csrf: _,
-        jwt,
-        oidc,
-        api_key_auth,
-        basic_auth,
-        ext_auth,
-        authorization: _,
-    } = features;
-    [
-        ("oidc", oidc.is_some()),
-        (
-            "jwt",
-            jwt.as_ref()
-                .is_some_and(|jwt| !jwt.allow_missing && !jwt.allow_missing_or_failed),
+/// The message for a route that has lost the authentication `kind` on `listener`.
+fn loss_message(kind: ProtectionKind, listener: &str) -> String {
+    let (what, check) = match kind {
+        ProtectionKind::ExternalAuthFilter => ("an ExternalAuth filter".to_owned(), "restore the filter"),
+        ProtectionKind::ForwardAuth => (
+            "forward authentication".to_owned(),
+            "check that the EnvoyExtensionPolicy exists, targets the route and has the script",
         ),
-        ("apiKeyAuth", api_key_auth.is_some()),
-        ("basicAuth", basic_auth.is_some()),
-        ("extAuth", ext_auth.is_some()),
-    ]
-}
-
-impl Requirement {
-    fn message(self, listener: &str) -> String {
-        let (what, check) = match self {
-            Self::Policy(field) => (
-                format!("spec.{field} of a SecurityPolicy"),
-                "check that the SecurityPolicy and its CRD exist, and that the policy still targets the route and \
-                 requires credentials",
-            ),
-            Self::Filter => ("an ExternalAuth filter".to_owned(), "restore the filter"),
-            Self::ForwardAuth => (
-                "forward authentication".to_owned(),
-                "check that the EnvoyExtensionPolicy exists, targets the route and has the script",
-            ),
-            Self::ClientCertificate => (
-                "a client certificate".to_owned(),
-                "check spec.tls.frontend of the Gateway, and tls.clientValidation of its ClientTrafficPolicy",
-            ),
-        };
-        format!(
-            "The route no longer requires authentication on listener {listener}. It required {what} before. If this is \
-             not intended, {check}"
-        )
-    }
+        ProtectionKind::ClientValidation => (
+            "a client certificate".to_owned(),
+            "check spec.tls.frontend of the Gateway, and tls.clientValidation of its ClientTrafficPolicy",
+        ),
+        _ => (
+            format!("spec.{} of a SecurityPolicy", kind.field()),
+            "check that the SecurityPolicy and its CRD exist, and that the policy still targets the route and \
+             requires credentials",
+        ),
+    };
+    format!(
+        "The route no longer requires authentication on listener {listener}. It required {what} before. If this is \
+         not intended, {check}"
+    )
 }
 
 /// What happens to a client without credentials.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Access {
-    Protected(Requirement),
+    Protected(ProtectionKind),
     Open,
     /// The route fails, or its listener isn't served. That says nothing about its authentication.
     Unavailable,
@@ -128,16 +86,25 @@ impl Entry<'_> {
 }
 
 /// What each protected entry of a route requires, by [`Entry::id`].
-type Requirements = BTreeMap<u64, Requirement>;
+type Requirements = BTreeMap<u64, ProtectionKind>;
 
 /// A requirement that a route has lost on a listener.
 struct Loss<'a> {
     listener: &'a str,
-    requirement: Requirement,
+    requirement: ProtectionKind,
 }
 
 /// Whether each served listener requires a client certificate, by IR name.
 type ClientCertificates = BTreeMap<String, bool>;
+
+/// What differs from the previous translation.
+#[derive(Default)]
+struct Changes {
+    /// The routes that changed, and those of the listeners that did.
+    routes: BTreeSet<RouteId>,
+    /// The IR names of the listeners whose routes changed.
+    listeners: BTreeSet<Arc<str>>,
+}
 
 /// Which routes required authentication in the translations so far.
 #[derive(Debug, Default)]
@@ -148,18 +115,15 @@ pub(crate) struct AuthenticationHistory {
     attached: BTreeMap<Arc<str>, BTreeSet<RouteId>>,
     /// The protected entries of each route that has any.
     protected: BTreeMap<RouteId, Requirements>,
-    /// The listeners whose routes have changed since the last update.
-    changed_listeners: BTreeSet<Arc<str>>,
     outranked: OutrankedRoutes,
 }
 
 impl AuthenticationHistory {
     /// Records a translation, and returns the routes that it leaves unprotected.
     pub(crate) fn update(&mut self, outcome: &PipelineOutput) -> Vec<UnprotectedRoute> {
-        let changed_routes = self.record_changes(&outcome.translation);
-        let changed_listeners = std::mem::take(&mut self.changed_listeners);
-        let mut messages = self.outranked.update(&changed_listeners, outcome);
-        for id in changed_routes {
+        let Changes { routes, listeners } = self.record_changes(&outcome.translation);
+        let mut messages = self.outranked.update(&listeners, outcome);
+        for id in routes {
             if let Some(route) = outcome.translation.routes.get(&id)
                 && let Some(message) = self.update_route(&id, route, &outcome.resources)
             {
@@ -176,27 +140,26 @@ impl AuthenticationHistory {
         unprotected
     }
 
-    /// Takes in the routes and listeners of `translation`. Returns the routes that changed, and those of the listeners
-    /// that did.
-    fn record_changes(&mut self, translation: &Translation) -> BTreeSet<RouteId> {
+    /// Takes in the routes and listeners of `translation`.
+    fn record_changes(&mut self, translation: &Translation) -> Changes {
         let before = std::mem::replace(&mut self.routes, translation.routes.clone());
-        let mut changed = BTreeSet::new();
+        let mut changed = Changes::default();
         for item in before.diff(&translation.routes) {
             match item {
                 DiffItem::Add(id, route) => {
-                    self.attach(id, route);
-                    changed.insert(id.clone());
+                    self.attach(id, route, &mut changed);
+                    changed.routes.insert(id.clone());
                 }
                 DiffItem::Update {
                     old: (_, old),
                     new: (id, new),
                 } => {
-                    self.detach(id, old);
-                    self.attach(id, new);
-                    changed.insert(id.clone());
+                    self.detach(id, old, &mut changed);
+                    self.attach(id, new, &mut changed);
+                    changed.routes.insert(id.clone());
                 }
                 DiffItem::Remove(id, route) => {
-                    self.detach(id, route);
+                    self.detach(id, route, &mut changed);
                     self.protected.remove(id);
                 }
             }
@@ -205,27 +168,27 @@ impl AuthenticationHistory {
         let earlier = std::mem::replace(&mut self.listeners, listeners(translation));
         for (listener, routes) in &self.attached {
             if earlier.get(&**listener) != self.listeners.get(&**listener) {
-                changed.extend(routes.iter().cloned());
+                changed.routes.extend(routes.iter().cloned());
             }
         }
         changed
     }
 
-    fn attach(&mut self, id: &RouteId, route: &RouteFragment) {
+    fn attach(&mut self, id: &RouteId, route: &RouteFragment, changed: &mut Changes) {
         for (listener, _, _) in route.parents.iter().flat_map(|parent| parent.attachments()) {
             let routes = self.attached.entry(Arc::clone(&listener.ir_name)).or_default();
             routes.insert(id.clone());
-            self.changed_listeners.insert(Arc::clone(&listener.ir_name));
+            changed.listeners.insert(Arc::clone(&listener.ir_name));
         }
     }
 
-    fn detach(&mut self, id: &RouteId, route: &RouteFragment) {
+    fn detach(&mut self, id: &RouteId, route: &RouteFragment, changed: &mut Changes) {
         for (listener, _, _) in route.parents.iter().flat_map(|parent| parent.attachments()) {
             let Some(routes) = self.attached.get_mut(&listener.ir_name) else {
                 continue;
             };
             routes.remove(id);
-            self.changed_listeners.insert(Arc::clone(&listener.ir_name));
+            changed.listeners.insert(Arc::clone(&listener.ir_name));
             if routes.is_empty() {
                 self.attached.remove(&listener.ir_name);
             }
@@ -262,7 +225,7 @@ impl AuthenticationHistory {
         }
 
         let Loss { listener, requirement } = loss?;
-        Some(requirement.message(listener))
+        Some(loss_message(requirement, listener))
     }
 }
 
@@ -320,7 +283,7 @@ fn entries<'a>(route: &'a RouteFragment, listeners: &ClientCertificates, resourc
     for (decision, _, routes) in route.parents.iter().flat_map(|parent| parent.attachments()) {
         let listener = &*decision.ir_name;
         let listener_access = match listeners.get(listener) {
-            Some(true) => Access::Protected(Requirement::ClientCertificate),
+            Some(true) => Access::Protected(ProtectionKind::ClientValidation),
             Some(false) => Access::Open,
             None => Access::Unavailable,
         };
@@ -367,34 +330,23 @@ fn route_access(route: &HttpRoute, decision: &ListenerDecision, resources: &Reso
     }
 }
 
-/// The policy field, filter or script that makes `route` require authentication.
-fn requirement(route: &HttpRoute) -> Option<Requirement> {
-    if let Some(security) = route.security.as_deref() {
-        for (field, is_in_effect) in policy_fields(security) {
-            if is_in_effect {
-                return Some(Requirement::Policy(field));
-            }
-        }
-    }
-    if !route.external_auth.is_empty() || has_external_auth_on_all_backends(route) {
-        return Some(Requirement::Filter);
-    }
-    route.forward_auth().map(|_| Requirement::ForwardAuth)
+/// The protection that makes `route` require authentication.
+fn requirement(route: &HttpRoute) -> Option<ProtectionKind> {
+    let mut kinds = ProtectionKind::ALL.iter().copied();
+    kinds.find(|kind| {
+        kind.on_route(route)
+            .is_some_and(|strength| authenticates_all(*kind, strength))
+    })
 }
 
-fn has_external_auth_on_all_backends(route: &HttpRoute) -> bool {
-    let Some(destination) = &route.destination else {
-        return false;
-    };
-    let with_filter = route
-        .backend_filters()
-        .filter(|(_, filters)| !filters.external_auth.is_empty())
-        .count();
-    with_filter > 0 && with_filter == destination.settings.len()
+/// Whether `kind` asks each client who it is. Anyone can make a certificate that isn't verified.
+fn authenticates_all(kind: ProtectionKind, strength: Strength) -> bool {
+    let is_unverified = kind == ProtectionKind::ClientValidation && strength != Strength::Strict;
+    kind.role().authenticates() && strength.is_required() && !is_unverified
 }
 
 /// The authentication of a policy that makes rules fail closed on this listener. Deleting it opens them.
-fn unenforced_requirement(decision: &ListenerDecision, resources: &Resources) -> Option<Requirement> {
+fn unenforced_requirement(decision: &ListenerDecision, resources: &Resources) -> Option<ProtectionKind> {
     for rule in decision.closed.iter() {
         let Some(policy) = rule
             .because
@@ -405,24 +357,11 @@ fn unenforced_requirement(decision: &ListenerDecision, resources: &Resources) ->
             continue;
         };
         if !forward_auth::entries(policy, resources).is_empty() {
-            return Some(Requirement::ForwardAuth);
+            return Some(ProtectionKind::ForwardAuth);
         }
-        if policy.id.kind == RawKind::SecurityPolicy
-            && let Some(field) = required_field(&policy.spec)
-        {
-            return Some(Requirement::Policy(field));
-        }
-    }
-    None
-}
-
-/// The first field in the `spec` of a SecurityPolicy that authenticates requests and isn't optional.
-fn required_field(spec: &Value) -> Option<&'static str> {
-    for (field, _) in policy_fields(&SecurityFeatures::default()) {
-        if let Some(settings) = spec.get(field)
-            && settings.get("optional") != Some(&Value::Bool(true))
-        {
-            return Some(field);
+        let mut protections = protections_in(policy.id.kind, &policy.spec);
+        if let Some((kind, _)) = protections.find(|(kind, strength)| authenticates_all(*kind, *strength)) {
+            return Some(kind);
         }
     }
     None
@@ -565,7 +504,7 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
             let objects = decode::manifests("test", &documents.join("\n---\n")).objects;
             let resources = objects.into_iter().map(|found| found.object).collect();
             let outcome = pipeline::run(&resources, &Config::default(), &mut cache);
-            let routes = history.record_changes(&outcome.translation);
+            let routes = history.record_changes(&outcome.translation).routes;
             routes.iter().map(|id| id.key.to_string()).collect()
         };
         assert_eq!(examined(&[BASE, GATEWAY, &cart]), ["shop/cart"]);

@@ -34,14 +34,18 @@ impl OutrankedRoutes {
             let Some(name) = changed.get(listener.core.name.as_str()) else {
                 continue;
             };
-            let open = conditional_routes(listener.routes.iter());
-            for protected in listener.routes.iter() {
-                if let Some(way) = way_around(&open, protected)
+            let open = conditional_routes(listener);
+            if open.is_empty() {
+                continue;
+            }
+            for (rank, protected) in listener.routes.iter().enumerate() {
+                if let Some(way) = way_around(&open, protected, rank)
                     && let Some((id, rule)) = RuleId::parse(&protected.name)
                     && !is_acknowledged(&id)
                 {
                     if !known.contains(&id) {
-                        let message = format!("Rule {rule} restricts access, but {way} ({code})");
+                        let fix = OUTRANKED_BY_OPEN_RULE.fix;
+                        let message = format!("Rule {rule} restricts access, but {way} ({code}). {fix}");
                         messages.entry(id.clone()).or_insert(message);
                     }
                     self.0.insert((id, Arc::clone(name)));

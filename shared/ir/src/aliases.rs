@@ -1,6 +1,13 @@
-//! The earlier names of renamed methods. The workspace uses none of them. `gateway-shared` has those of other items.
+//! Released methods that were renamed or replaced. The workspace uses none of them. `gateway-shared` has the earlier names of other items.
 
-use crate::{listener, protection, tls, traffic, values};
+use crate::{listener, protection, security, tls, traffic, values};
+
+impl security::SecurityFeatures {
+    /// Whether it has JWT, OIDC, basic auth or API keys, even optional ones.
+    pub const fn authenticates(&self) -> bool {
+        self.jwt.is_some() || self.oidc.is_some() || self.api_key_auth.is_some() || self.basic_auth.is_some()
+    }
+}
 
 #[doc(hidden)]
 impl listener::client_trust::ClientTrust {

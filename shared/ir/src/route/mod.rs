@@ -8,6 +8,7 @@ pub mod grpc_json_transcoder;
 pub mod header;
 pub mod http;
 pub mod mirror;
+pub mod overlap;
 pub mod redirect;
 pub mod session_persistence;
 pub mod string_match;

@@ -3,7 +3,6 @@
 //! Sample requests would miss regular expressions and connections, so this compares all matches of all Routes. Matches
 //! that may overlap are taken to overlap.
 
-mod overlap;
 mod protection;
 mod served;
 
@@ -15,7 +14,6 @@ use gateway_translate::decision::{ListenerOutcome, ParentOutcome};
 use gateway_translate::routes::reason::REF_NOT_PERMITTED;
 use serde::{Deserialize, Serialize};
 
-use self::overlap::matches_overlap;
 pub use self::protection::Protection;
 use self::served::{Address, ServedMatch, ServedMatches};
 
@@ -155,7 +153,7 @@ fn check_added<'a>(
 
     if let Some(of_host) = old.for_host_of(added) {
         for previous in of_host.near(added) {
-            if matches_overlap(previous, added) && takes_requests(new, added, previous) {
+            if previous.may_overlap(added) && takes_requests(new, added, previous) {
                 check_protections(previous, added, found);
                 if !previous.is_of_same_route(added) {
                     found.push(change(AccessEffect::Taken, previous, Vec::new()));
@@ -176,7 +174,7 @@ fn check_added<'a>(
     // A second way to the same rule must be protected like one that exists.
     let existing_ways = old
         .in_route_of(added)
-        .filter(|way| way.forwards() && matches_overlap(way, added));
+        .filter(|way| way.forwards() && way.may_overlap(added));
     if let Some(closest) = existing_ways.min_by_key(|way| protection::lost(way, added).len()) {
         check_protections(closest, added, found);
     }
@@ -197,7 +195,7 @@ fn check_removed(
     found.push(change(AccessEffect::Changed, removed, Vec::new()));
     let of_host = new.for_host_of(removed);
     for next in of_host.map(|of_host| of_host.near(removed)).unwrap_or_default() {
-        if !matches_overlap(removed, next) {
+        if !removed.may_overlap(next) {
             continue;
         }
         // A match that took precedence already had these requests.

@@ -2,11 +2,10 @@
 
 use std::fmt;
 
+use gateway_api::raw_object::RawKind;
 use gateway_ir::destination::DestinationSetting;
-use gateway_ir::extensions::lua::Lua;
-use gateway_ir::protection::CertificateRequirement;
+use gateway_ir::protection::{ProtectionKind, Role, Strength, client_validation};
 use gateway_ir::route::http::HttpRoute;
-use gateway_ir::security::SecurityFeatures;
 use serde::{Deserialize, Serialize};
 
 use super::served::ServedMatch;
@@ -25,7 +24,7 @@ pub enum Protection {
     Authorization,
     /// TLS to the backend.
     BackendTls,
-    /// Another one, such as CSRF protection or an extension.
+    /// Another one, such as CSRF protection, a rate limit or an extension.
     #[serde(other)]
     Other,
 }
@@ -38,8 +37,37 @@ impl fmt::Display for Protection {
             Self::Authentication => "authentication",
             Self::Authorization => "authorization",
             Self::BackendTls => "backend TLS",
-            Self::Other => "a security filter or extension",
+            Self::Other => "a security filter, rate limit or extension",
         })
+    }
+}
+
+impl Protection {
+    /// How a change names `kind`.
+    const fn from_kind(kind: ProtectionKind) -> Self {
+        match (kind, kind.role()) {
+            (ProtectionKind::ClientValidation, _) => Self::ClientCertificate,
+            (_, Role::Authentication) => Self::Authentication,
+            (_, Role::Authorization | Role::ExternalAuthorization) => Self::Authorization,
+            (_, Role::BackendIdentity) => Self::BackendTls,
+            (_, Role::Origin | Role::Extension | Role::Limit) => Self::Other,
+        }
+    }
+}
+
+/// `found`, each once and in the order of the variants.
+fn in_order(mut found: Vec<Protection>) -> Vec<Protection> {
+    found.sort_by_key(|protection| *protection as u8);
+    found.dedup();
+    found
+}
+
+/// The strength of `kind` for the requests or connections of `served`.
+fn strength(kind: ProtectionKind, served: &ServedMatch<'_>) -> Option<Strength> {
+    match kind {
+        ProtectionKind::ClientValidation => client_validation(served.terminated_tls()),
+        ProtectionKind::Authorization => served.authorization().map(Strength::of_authorization),
+        _ => kind.on_route(served.http()?),
     }
 }
 
@@ -49,17 +77,18 @@ pub(super) fn required(served: &ServedMatch<'_>) -> Vec<Protection> {
     if served.has_tls() {
         required.push(Protection::Tls);
     }
-    if certificate_requirement(served) == CertificateRequirement::Verified {
-        required.push(Protection::ClientCertificate);
+    for &kind in ProtectionKind::ALL.iter().filter(|kind| kind.role().restricts_access()) {
+        let least = match kind {
+            // Anyone can make a certificate that isn't verified.
+            ProtectionKind::ClientValidation => Strength::Strict,
+            ProtectionKind::Authorization => Strength::Optional,
+            _ => Strength::Lenient,
+        };
+        if strength(kind, served) >= Some(least) {
+            required.push(Protection::from_kind(kind));
+        }
     }
-    if served.security().is_some_and(SecurityFeatures::authenticates) || forward_auth(served).is_some() {
-        required.push(Protection::Authentication);
-    }
-    let has_ext_auth = served.security().is_some_and(|security| security.ext_auth.is_some());
-    if served.authorization().is_some() || has_ext_auth || has_auth_filter(served) {
-        required.push(Protection::Authorization);
-    }
-    required
+    in_order(required)
 }
 
 /// What a request has to pass at `old`, and not at `new`, on its way to a backend.
@@ -67,79 +96,45 @@ pub(super) fn lost(old: &ServedMatch<'_>, new: &ServedMatch<'_>) -> Vec<Protecti
     if !new.forwards() {
         return Vec::new();
     }
-    let no_security = SecurityFeatures::default();
-    let security = SecurityChange {
-        old: old.security().unwrap_or(&no_security),
-        new: new.security().unwrap_or(&no_security),
-        replaces_policy: !old.security_policies().is_subset(&new.security_policies()),
-    };
+    let replaces_policy = !old.security_policies().is_subset(&new.security_policies());
 
     let mut lost = Vec::new();
+    for &kind in ProtectionKind::ALL {
+        let Some(before) = strength(kind, old).filter(|before| before.can_refuse()) else {
+            continue;
+        };
+        if strength(kind, new) < Some(before) || may_allow_more(kind, old, new, replaces_policy) {
+            lost.push(Protection::from_kind(kind));
+        }
+    }
+
     if (old.has_tls() || redirects_to_https(old)) && !new.has_tls() {
         lost.push(Protection::Tls);
     }
-    if certificate_requirement(new) < certificate_requirement(old) {
-        lost.push(Protection::ClientCertificate);
-    }
-    if security.loses_authentication() || loses_forward_auth(old, new) {
-        lost.push(Protection::Authentication);
-    }
-    if loses_authorization(old, new, &security) {
+    // A match that fails closed has no settings that show what its policy requires.
+    if (old.fails() && replaces_policy) || trusts_other_addresses(old, new) {
         lost.push(Protection::Authorization);
     }
     if loses_backend_tls(old, new) {
         lost.push(Protection::BackendTls);
     }
-    let loses_csrf = security.old.csrf.is_some() && security.new.csrf.is_none();
-    if loses_csrf || (has_extensions(old) && !has_extensions(new)) {
+    if has_extensions(old) && !has_extensions(new) {
         lost.push(Protection::Other);
     }
-    lost
+    in_order(lost)
 }
 
-/// The security settings of two matches.
-struct SecurityChange<'a> {
-    old: &'a SecurityFeatures,
-    new: &'a SecurityFeatures,
-    /// Whether a SecurityPolicy of the old match doesn't apply to the new one.
-    replaces_policy: bool,
-}
-
-impl SecurityChange<'_> {
-    /// Whether a setting is lost. An edit of the same policy is taken as a correction, but different settings from
-    /// another policy may allow more.
-    fn drops<T: PartialEq>(&self, old: Option<&T>, new: Option<&T>) -> bool {
-        old.is_some() && (new.is_none() || (self.replaces_policy && old != new))
-    }
-
-    fn loses_authentication(&self) -> bool {
-        let Self { old, new, .. } = self;
-        self.drops(old.jwt.as_ref(), new.jwt.as_ref())
-            || (old.requires_token() && !new.requires_token())
-            || self.drops(old.oidc.as_ref(), new.oidc.as_ref())
-            || self.drops(old.basic_auth.as_ref(), new.basic_auth.as_ref())
-            || self.drops(old.api_key_auth.as_ref(), new.api_key_auth.as_ref())
-    }
-}
-
-fn loses_authorization(old: &ServedMatch<'_>, new: &ServedMatch<'_>, security: &SecurityChange<'_>) -> bool {
-    // A match that fails closed has no settings that show what its policy requires.
-    let leaves_failing_policy = old.fails() && security.replaces_policy;
-    security.drops(old.authorization(), new.authorization())
-        || security.drops(security.old.ext_auth.as_ref(), security.new.ext_auth.as_ref())
-        || (has_auth_filter(old) && !has_auth_filter(new))
-        || leaves_failing_policy
-        || trusts_other_addresses(old, new)
-}
-
-fn forward_auth<'s>(served: &'s ServedMatch<'_>) -> Option<&'s Lua> {
-    served.http()?.forward_auth()
-}
-
-/// As for a SecurityPolicy, an edit of the same script is a correction, but another policy's settings may allow more.
-fn loses_forward_auth(old: &ServedMatch<'_>, new: &ServedMatch<'_>) -> bool {
-    let Some(old) = forward_auth(old) else { return false };
-    forward_auth(new).is_none_or(|new| new.name != old.name && new.filter_context != old.filter_context)
+/// Whether `kind` has other settings from another policy. An edit of the same policy is taken as a correction.
+fn may_allow_more(kind: ProtectionKind, old: &ServedMatch<'_>, new: &ServedMatch<'_>, replaces_policy: bool) -> bool {
+    let (Some(old_route), Some(new_route)) = (old.http(), new.http()) else {
+        return kind == ProtectionKind::Authorization && replaces_policy && old.authorization() != new.authorization();
+    };
+    let is_from_other_policy = if kind == ProtectionKind::ForwardAuth {
+        old_route.forward_auth().map(|script| &script.name) != new_route.forward_auth().map(|script| &script.name)
+    } else {
+        replaces_policy && kind.policy() == Some(RawKind::SecurityPolicy) && kind.role().restricts_access()
+    };
+    is_from_other_policy && !kind.is_alike(old_route, new_route)
 }
 
 fn redirects_to_https(served: &ServedMatch<'_>) -> bool {
@@ -149,14 +144,6 @@ fn redirects_to_https(served: &ServedMatch<'_>) -> bool {
 
 fn has_extensions(served: &ServedMatch<'_>) -> bool {
     served.http().is_some_and(HttpRoute::has_extensions)
-}
-
-fn certificate_requirement(served: &ServedMatch<'_>) -> CertificateRequirement {
-    CertificateRequirement::from_tls(served.terminated_tls())
-}
-
-fn has_auth_filter(served: &ServedMatch<'_>) -> bool {
-    served.http().is_some_and(HttpRoute::has_auth_filter)
 }
 
 /// Whether rules check the client's address, and a header that wasn't trusted before now determines it.

@@ -9,8 +9,8 @@ use gateway_findings::report::ReportedObject;
 use gateway_ir::destination::{DestinationSetting, RouteDestination};
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
+use gateway_ir::route::overlap::{Overlap, have_same_matches};
 use gateway_ir::route::string_match::StringMatch;
-use gateway_ir::security::SecurityFeatures;
 use gateway_ir::security::authorization::Authorization;
 use gateway_ir::tls::TlsConfig;
 use gateway_pipeline::PipelineOutput;
@@ -274,14 +274,17 @@ impl<'a> ServedMatch<'a> {
             return false;
         }
         match (self.http(), other.http()) {
-            (Some(a), Some(b)) => {
-                a.path_match == b.path_match
-                    && a.header_matches == b.header_matches
-                    && a.query_param_matches == b.query_param_matches
-                    && a.cookie_matches == b.cookie_matches
-            }
+            (Some(route), Some(other)) => have_same_matches(route, other),
             (None, None) => true,
             (Some(_), None) | (None, Some(_)) => false,
+        }
+    }
+
+    /// Whether a request may satisfy both, apart from its host and port.
+    pub(super) fn may_overlap(&self, other: &Self) -> bool {
+        match (self.http(), other.http()) {
+            (Some(route), Some(other)) => Overlap::of(route, other) != Overlap::Never,
+            _ => true,
         }
     }
 
@@ -357,13 +360,9 @@ impl<'a> ServedMatch<'a> {
         }
     }
 
-    pub(super) fn security(&self) -> Option<&'a SecurityFeatures> {
-        self.http()?.security.as_deref()
-    }
-
     pub(super) fn authorization(&self) -> Option<&'a Authorization> {
         match self.handler {
-            Handler::Http(_) => self.security()?.authorization.as_deref(),
+            Handler::Http(route) => route.security.as_ref()?.authorization.as_deref(),
             Handler::Layer4(Layer4Route::Tcp(route)) => route.authorization.as_ref(),
             Handler::Layer4(Layer4Route::Udp(route)) => route.authorization.as_ref(),
         }

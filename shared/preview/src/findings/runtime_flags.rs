@@ -9,6 +9,7 @@ use gateway_findings::catalogue::{HOST_FALLS_THROUGH, MATCH_ORDER_DIFFERS};
 use gateway_findings::problem::Problem;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
+use gateway_ir::route::overlap::Overlap;
 use gateway_ir::route::string_match::StringMatch;
 use gateway_ir::xds::Xds;
 use gateway_reports::facts::ExplainContext;
@@ -46,6 +47,9 @@ fn unrouted_listeners(context: &ExplainContext<'_>, fleet: &Fleet, xds: &Xds) ->
     let mut unrouted: BTreeMap<_, _> = all_ports.map(|name| (name.listener, name.hostname)).collect();
 
     // The hosts of a listener get 421 instead, if it has a protection that the wildcard listeners lack.
+    for listener in xds.unready_listeners.iter().filter(|listener| listener.is_protected) {
+        unrouted.remove(listener.name.as_str());
+    }
     let mut shared_policies = BTreeMap::new();
     for listener in &xds.http {
         if listener.hostnames.iter().any(|name| name.starts_with('*')) {
@@ -72,9 +76,12 @@ fn unrouted_listeners(context: &ExplainContext<'_>, fleet: &Fleet, xds: &Xds) ->
             continue;
         };
         let name = &listener.listener.name;
-        let cause = format!(
-            "a less specific listener serves the requests for {hostname} that have no Route on listener {name}"
-        );
+        let requests = if listener.ready {
+            format!("that have no Route on listener {name}")
+        } else {
+            format!("while listener {name} lacks its certificate")
+        };
+        let cause = format!("a less specific listener serves the requests for {hostname} {requests}");
         let subject = context.subject(listener.parent.kind.kind(), &listener.parent.key);
         problems.push(
             HOST_FALLS_THROUGH
@@ -141,10 +148,7 @@ impl<'a> RuleMatch<'a> {
     /// Whether `other` belongs to another rule, and one request may meet the conditions of both.
     fn competes_with(&self, other: &Self) -> bool {
         let is_same_rule = std::ptr::eq(self.route, other.route) && self.rule == other.rule;
-        !is_same_rule
-            && are_compatible(&self.ir.header_matches, &other.ir.header_matches)
-            && are_compatible(&self.ir.query_param_matches, &other.ir.query_param_matches)
-            && are_compatible(&self.ir.cookie_matches, &other.ir.cookie_matches)
+        !is_same_rule && Overlap::of(self.ir, other.ir) != Overlap::Never
     }
 }
 
@@ -158,21 +162,5 @@ fn path_of(route: &HttpRoute) -> (&'static str, &str) {
         }) => ("RegularExpression", pattern.as_str()),
         Some(StringMatch { prefix: Some(path), .. }) => ("PathPrefix", path.as_str()),
         _ => ("PathPrefix", "/"),
-    }
-}
-
-fn are_compatible(conditions: &[StringMatch], others: &[StringMatch]) -> bool {
-    conditions.iter().all(|own| {
-        let mut same_name = others.iter().filter(|other| other.name.eq_ignore_ascii_case(&own.name));
-        same_name.all(|other| may_share_value(own, other))
-    })
-}
-
-fn may_share_value(one: &StringMatch, other: &StringMatch) -> bool {
-    let value = one.exact.as_ref().or(other.exact.as_ref());
-    let pattern = one.safe_regex.as_ref().or(other.safe_regex.as_ref());
-    match (value, pattern) {
-        (Some(value), Some(pattern)) => pattern.matches_whole(value) != Some(false),
-        _ => one.exact == other.exact && one.suffix == other.suffix,
     }
 }

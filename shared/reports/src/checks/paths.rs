@@ -9,6 +9,7 @@ use gateway_findings::fix::proposal::ProposedFix;
 use gateway_findings::problem::Problem;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
+pub(super) use gateway_ir::route::overlap::literal_path;
 use gateway_ir::route::string_match::has_path_prefix;
 use serde_json::Value;
 
@@ -87,14 +88,6 @@ pub(super) fn route_for_path(
         Some(route) if literal_path(route).is_some() && !has_conditions(route) => PathLookup::Route(Arc::clone(route)),
         Some(_) => PathLookup::Unknown,
         None => PathLookup::None,
-    }
-}
-
-/// The exact path or the prefix that `route` matches: `/` if it matches every path, and `None` for a regular expression.
-pub(super) fn literal_path(route: &HttpRoute) -> Option<&str> {
-    match &route.path_match {
-        Some(path) => path.exact.as_deref().or(path.prefix.as_deref()),
-        None => Some("/"),
     }
 }
 

@@ -188,5 +188,5 @@ pub(crate) struct WaitReason {
     pub(crate) fix: &'static str,
 }
 
-/// Routes by their hostname and their path.
-pub(crate) type ConditionalRoutes = BTreeMap<(Arc<str>, String), Vec<Arc<HttpRoute>>>;
+/// Routes with their ranks, by their hostname and their path. The path is `None` for a regular expression.
+pub(crate) type ConditionalRoutes = BTreeMap<(Arc<str>, Option<String>), Vec<(usize, Arc<HttpRoute>)>>;

@@ -9,6 +9,7 @@ use gateway_findings::fix::proposal::ProposedFix;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
+use gateway_ir::protection::{ProtectionKind, Role, Strength};
 use serde_json::Value;
 
 use super::causes::denial::Denial;
@@ -58,29 +59,38 @@ fn denial(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Option<Denial> {
 
 /// The only setting of `rule` that denies requests with `status`. The history keeps no details.
 fn likely_denial(rule: &ServedRule<'_>, status: u16) -> Option<Denial> {
-    if rule.ir.envoy_extensions.is_some() || filter_setting(rule, "externalAuth").is_some() {
-        return None;
-    }
-    let (why, fields): (_, &[&str]) = if status == 403 {
-        (
-            "they aren't authorized",
-            &["authorization", "extAuth", "csrf", "jwt.providers"],
-        )
-    } else {
-        (
-            "they have no valid credentials",
-            &["jwt.providers", "apiKeyAuth", "basicAuth", "oidc", "extAuth"],
-        )
-    };
-    let mut settings = fields
+    let mut kinds = ProtectionKind::ALL
         .iter()
-        .filter_map(|field| rule.setting(SecurityPolicy, &format!("spec.{field}")));
-    let first = settings.next()?;
-    if settings.next().is_some() {
+        .copied()
+        .filter(|kind| kind.on_route(rule.ir).is_some_and(Strength::can_refuse) && may_deny_with(*kind, status));
+    let kind = kinds.next().filter(|kind| kind.policy() == Some(SecurityPolicy))?;
+    if kinds.next().is_some() {
         return None;
     }
+    let field = if kind == ProtectionKind::Jwt {
+        "jwt.providers"
+    } else {
+        kind.field()
+    };
+    let first = rule.setting(SecurityPolicy, &format!("spec.{field}"))?;
+    let why = if status == 403 {
+        "they aren't authorized"
+    } else {
+        "they have no valid credentials"
+    };
     let fix = format!("if that isn't intended, correct `{}`", first.path);
     Some(Denial::new(first, why).fix(fix))
+}
+
+/// Whether `kind` can respond with `status`, which is 403 or else a request for credentials.
+fn may_deny_with(kind: ProtectionKind, status: u16) -> bool {
+    match kind.role() {
+        // A token for another audience gets 403.
+        Role::Authentication => status != 403 || kind == ProtectionKind::Jwt,
+        Role::Authorization | Role::Origin => status == 403,
+        Role::ExternalAuthorization | Role::Extension => true,
+        Role::Limit | Role::BackendIdentity => false,
+    }
 }
 
 /// The problem for requests that a policy denies; `None` if no policy of the rule is known to.

@@ -13,6 +13,7 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::listener::tcp::TcpListener;
 use gateway_ir::protection::UnreadyListener;
 use gateway_ir::route::http::HttpRoute;
+use gateway_ir::route::overlap::have_same_matches;
 use gateway_ir::security::SecurityFeatures;
 use regex::Regex;
 use rustc_hash::FxHashMap;
@@ -295,13 +296,6 @@ impl<'a> WildcardRoutes<'a> {
                     && self.comparer.are_protected_alike(route, other)
             })
     }
-}
-
-fn have_same_matches(route: &HttpRoute, other: &HttpRoute) -> bool {
-    route.path_match == other.path_match
-        && route.header_matches == other.header_matches
-        && route.query_param_matches == other.query_param_matches
-        && route.cookie_matches == other.cookie_matches
 }
 
 /// The hostnames of the port's more specific listeners, except those that are protected like `listener`.

@@ -13,6 +13,7 @@ use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
+use gateway_ir::protection::ProtectionKind;
 use gateway_translate::decision::{ListenerDecision, ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::policies::attachment::applied::KINDS;
 use gateway_translate::policies::attachment::apply::merge;
@@ -86,13 +87,25 @@ pub(crate) fn listener_problems(context: &ExplainContext<'_>) -> Vec<Problem> {
     let mut problems = Vec::new();
     for gateway in translation.fleets.values().flat_map(|fleet| &fleet.gateways) {
         for listener in &gateway.listeners {
-            let Some(tls) = context.terminated_tls(&gateway.ir_key, &listener.ir_name) else {
-                continue;
-            };
             let ids = ids_covering_listener(context, gateway, listener, ClientTrafficPolicy);
+            if !listener.ready || ids.len() < 2 {
+                continue;
+            }
             let levels = unmerged_levels(context, &ids);
+            let mut enforced = levels
+                .first()
+                .map(|winner| protections::of_spec(&winner.spec))
+                .unwrap_or_default();
+            enforced.retain(|check| !check.is_of(ProtectionKind::ClientValidation));
             // The listener may also have the validation of the Gateway, or of the Gateway owner's policy.
-            for loss in losses(&levels, protections::of_listener(tls), |_| true) {
+            if let Some(tls) = context.terminated_tls(&gateway.ir_key, &listener.ir_name) {
+                enforced.extend(protections::of_listener(tls));
+            }
+            let applies = |check: &SecurityCheck| {
+                let mut kinds = ProtectionKind::ALL.iter();
+                kinds.any(|kind| check.is_of(*kind) && kind.need().is_met_by(&listener.listener))
+            };
+            for loss in losses(&levels, enforced, applies) {
                 problems.push(displacement(context, &loss));
             }
         }
@@ -252,7 +265,7 @@ fn losses<'l, 'p>(
 /// Whether a policy says that its targets need no check: it has no settings, or it allows everyone and has no login.
 fn is_exemption(spec: &Value) -> bool {
     if authorizes_everyone(spec) {
-        return protections::of_spec(spec).iter().all(|check| check.field == "csrf");
+        return !protections::restricts_access(spec);
     }
     settings(spec).is_empty() && !is_set(spec, "mergeType")
 }
@@ -324,8 +337,7 @@ fn manual_fix(lost: &[SecurityCheck], other: &str) -> String {
 
 /// How to say that the loss is intended.
 fn acknowledgement(subject: &ReportedObject, policy: &RawObject) -> String {
-    let checks = protections::of_spec(&policy.spec);
-    if policy.id.kind == SecurityPolicy && checks.iter().all(|check| check.field == "csrf") {
+    if policy.id.kind == SecurityPolicy && !protections::restricts_access(&policy.spec) {
         return "if the requests are meant to be public, set `authorization: {defaultAction: Allow}`".to_owned();
     }
     let code = PROTECTION_DISPLACED.code();

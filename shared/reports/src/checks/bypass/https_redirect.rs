@@ -10,12 +10,11 @@ use gateway_findings::words::list;
 use gateway_ir::route::http::HttpRoute;
 use gateway_translate::decision::{ListenerDecision, ParentDecision, RouteFragment};
 use gateway_translate::fleets::fleet::GatewayContext;
-use rustc_hash::FxHashMap;
 
 use crate::checks::paths::{forwards, has_conditions, literal_path, matching_domains};
 use crate::facts::ExplainContext;
 use crate::facts::provenance::source_object;
-use crate::indexes::host_routes::{first_of, routes_by_host};
+use crate::indexes::host_routes::{first_of, rank_at, routes_by_host};
 use crate::traffic::rule::ServedRule;
 
 /// Where a CA fetches the answer to an HTTP-01 challenge, over plain HTTP.
@@ -85,16 +84,7 @@ fn bypassed_redirect(rule: &ServedRule<'_>, ir_key: &str) -> Option<Arc<HttpRout
     let mut hosts = domains.iter().filter_map(|domain| redirects.get(domain.as_str()));
     let redirect = hosts.find_map(|routes| first_of(&routes.groups_for("", path)))?;
 
-    let ranks = indexes.route_ranks.get(ir_name, || {
-        let mut ranks: FxHashMap<(Arc<str>, Arc<str>), usize> = FxHashMap::default();
-        for (rank, route) in listener.routes.iter().enumerate() {
-            ranks
-                .entry((Arc::clone(&route.hostname), Arc::clone(&route.name)))
-                .or_insert(rank);
-        }
-        ranks
-    });
-    let own_rank = *ranks.get(&(Arc::clone(&rule.ir.hostname), Arc::clone(&rule.ir.name)))?;
+    let own_rank = rank_at(rule.context, listener, rule.ir)?;
     // The routes of a wider hostname come after all of the rule's.
     let is_after_rule = redirect.route.hostname != rule.ir.hostname || own_rank < redirect.rank;
     is_after_rule.then(|| Arc::clone(&redirect.route))

@@ -18,14 +18,14 @@ use gateway_findings::problem::Problem;
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::metadata::ResourceMetadata;
-use gateway_ir::protection::CertificateRequirement;
+use gateway_ir::protection::{CertificateRequirement, is_open_beside, lacks_restriction_of, may_be_open};
 use gateway_ir::route::http::HttpRoute;
 use gateway_translate::decision::{ParentDecision, RouteFragment};
 use serde_json::json;
 
-use super::paths::{forwards, has_conditions, literal_path};
+use super::paths::{has_conditions, literal_path};
 use crate::facts::ExplainContext;
-use crate::indexes::host_routes::{first_of, prefixes_of, routes_by_host};
+use crate::indexes::host_routes::{HostRoutes, first_of, prefixes_of, routes_by_host};
 use crate::indexes::values::OpenPrefixes;
 use crate::traffic::rule::ServedRule;
 
@@ -64,15 +64,26 @@ fn rule_problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
         problems.extend(path_spellings::problem(rule, listener, &open));
     }
 
-    // Another port is safe if it asks for a client certificate too. Only a verified one replaces credentials.
-    let sufficient_certificate = if requires_credentials {
-        CertificateRequirement::Verified
-    } else {
-        listener.certificate_requirement()
-    };
     let lets_requests_in = |other: &HttpListener, hostname: &str| {
-        let has_open_route = is_first_route_open(rule, ir_key, other, hostname)?;
-        Some(has_open_route && other.certificate_requirement() < sufficient_certificate)
+        let by_host = rule
+            .context
+            .indexes
+            .routes_by_conditions
+            .get(other.core.name.as_str(), || {
+                routes_by_host(other, |route| {
+                    Some(format!("{}{}", pattern_of(route), conditions_of(route)))
+                })
+            });
+        let Some(route) = first_route(rule, by_host.get(hostname)?) else {
+            return Some(false);
+        };
+        // Another port is safe if it asks for a client certificate too. Only a verified one replaces credentials.
+        let sufficient_certificate = if lacks_restriction_of(route, rule.ir) {
+            CertificateRequirement::Verified
+        } else {
+            listener.certificate_requirement()
+        };
+        Some(is_open_way_to(route, rule, ir_key) && other.certificate_requirement() < sufficient_certificate)
     };
     problems.extend(other_ports::problem(rule, ir_key, listener, lets_requests_in));
     problems
@@ -85,7 +96,12 @@ fn open_prefixes(
     listener: &HttpListener,
 ) -> BTreeMap<(Arc<str>, [String; 4]), OpenPrefixes> {
     let mut open: BTreeMap<(Arc<str>, [String; 4]), OpenPrefixes> = BTreeMap::new();
-    for (rank, route) in listener.routes.iter().enumerate().filter(|(_, route)| is_open(route)) {
+    for (rank, route) in listener
+        .routes
+        .iter()
+        .enumerate()
+        .filter(|(_, route)| may_be_open(route))
+    {
         let (Some(prefix), Some(destination)) = (path_spellings::prefix(route), &route.destination) else {
             continue;
         };
@@ -122,22 +138,12 @@ fn open_routes<'l>(rule: &ServedRule<'_>, ir_key: &str, listener: &'l HttpListen
         }
     }
     let routes = ranks.into_iter().filter_map(|rank| listener.routes.get(rank));
-    routes.map(Arc::as_ref).collect()
+    let ways_around = routes.filter(|route| is_open_beside(route, rule.ir) && lacks_restriction_of(route, rule.ir));
+    ways_around.map(Arc::as_ref).collect()
 }
 
-/// Whether the route that takes the path of `rule` at another listener is open; `None` if no route has `hostname`.
-fn is_first_route_open(rule: &ServedRule<'_>, ir_key: &str, listener: &HttpListener, hostname: &str) -> Option<bool> {
-    let by_host = rule
-        .context
-        .indexes
-        .routes_by_conditions
-        .get(listener.core.name.as_str(), || {
-            routes_by_host(listener, |route| {
-                Some(format!("{}{}", pattern_of(route), conditions_of(route)))
-            })
-        });
-    let routes = by_host.get(hostname)?;
-
+/// The one of the `routes` of a hostname that takes the requests of `rule`.
+fn first_route<'r>(rule: &ServedRule<'_>, routes: &'r HostRoutes) -> Option<&'r HttpRoute> {
     // A route takes the rule's requests if it covers the path, and has the same conditions or none.
     let path = literal_path(rule.ir).unwrap_or("/");
     let pattern = pattern_of(rule.ir);
@@ -146,7 +152,7 @@ fn is_first_route_open(rule: &ServedRule<'_>, ir_key: &str, listener: &HttpListe
         groups.extend(routes.groups_for(&conditions, path));
         groups.push(routes.patterns(&format!("{pattern}{conditions}")));
     }
-    Some(first_of(&groups).is_some_and(|first| is_open_way_to(&first.route, rule, ir_key)))
+    first_of(&groups).map(|first| &*first.route)
 }
 
 /// The path match of `route` as JSON, if it is a regular expression; else empty.
@@ -165,16 +171,9 @@ fn conditions_of(route: &HttpRoute) -> String {
     json!([route.header_matches, route.query_param_matches, route.cookie_matches]).to_string()
 }
 
-/// Whether `route` forwards requests without credentials.
-fn is_open(route: &HttpRoute) -> bool {
-    // An extension may authenticate requests.
-    let may_authenticate = route.envoy_extensions.is_some() || !route.extension_refs.is_empty();
-    !route.requires_credentials() && !may_authenticate && forwards(route)
-}
-
 /// Whether `route` sends requests without credentials to a backend of `protected`, in the fleet `ir_key`.
 fn is_open_way_to(route: &HttpRoute, protected: &ServedRule<'_>, ir_key: &str) -> bool {
-    if !is_open(route) || protected.ir.redirect.is_some() {
+    if !is_open_beside(route, protected.ir) || protected.ir.redirect.is_some() {
         return false;
     }
     let (Some(first), Some(second)) = (&route.destination, &protected.ir.destination) else {

@@ -7,12 +7,13 @@ use std::sync::Arc;
 use gateway_findings::catalogue::OUTRANKED_BY_OPEN_RULE;
 use gateway_findings::problem::Problem;
 use gateway_ir::listener::http::HttpListener;
+use gateway_ir::protection::{is_open_beside, lacks_restriction_of, may_be_open};
 use gateway_ir::route::http::HttpRoute;
+use gateway_ir::route::overlap::{Overlap, literal_path};
 use gateway_ir::route::string_match::StringMatch;
 use gateway_translate::routes::rules::rule_of;
 
-use super::{is_open, pattern_of};
-use crate::checks::paths::literal_path;
+use crate::indexes::host_routes::{prefixes_of, rank_at};
 use crate::indexes::values::ConditionalRoutes;
 use crate::traffic::rule::ServedRule;
 
@@ -22,58 +23,37 @@ const MAX_COMPARED: usize = 256;
 const THROUGH_ANOTHER_ROUTE: &str = "a request with a certain header, query parameter or cookie matches an open rule \
                                      of another Route, which has the same backend";
 
-/// The open ones of `routes` that match a header, query parameter or cookie. A policy without authentication shows
-/// that a rule is meant to be public.
-pub fn conditional_routes<'r>(routes: impl IntoIterator<Item = &'r Arc<HttpRoute>>) -> ConditionalRoutes {
+/// The routes of `listener` that may be open, and match a header, query parameter or cookie.
+pub fn conditional_routes(listener: &HttpListener) -> ConditionalRoutes {
     let mut by_path: ConditionalRoutes = BTreeMap::new();
-    for route in routes {
-        let is_exempted = route
-            .security
-            .as_ref()
-            .is_some_and(|security| security.authorization.is_some());
-        if conditions(route).any(|condition| !condition.is_method()) && is_open(route) && !is_exempted {
-            let key = (Arc::clone(&route.hostname), path_of(route));
-            by_path.entry(key).or_default().push(Arc::clone(route));
+    for (rank, route) in listener.routes.iter().enumerate() {
+        if conditions(route).any(|condition| !condition.is_method()) && may_be_open(route) {
+            let key = (Arc::clone(&route.hostname), path_of(route).map(str::to_owned));
+            by_path.entry(key).or_default().push((rank, Arc::clone(route)));
         }
     }
     by_path
 }
 
-/// Describes the way around `protected`, if one of the `open` routes takes its requests and has its Route or one of its
-/// backends.
-pub fn way_around(open: &ConditionalRoutes, protected: &HttpRoute) -> Option<String> {
+/// Describes the way around `protected`, which has `rank` at its listener, if one of the `open` routes takes its
+/// requests and has its Route or one of its backends.
+pub fn way_around(open: &ConditionalRoutes, protected: &HttpRoute, rank: usize) -> Option<String> {
     if open.is_empty() || !protected.requires_credentials() {
         return None;
     }
-    let path = path_of(protected);
-    let is_prefix = protected
-        .path_match
-        .as_ref()
-        .is_none_or(|matched| matched.prefix.is_some());
-    let below = open.range((Arc::clone(&protected.hostname), path.clone())..);
-    let below = below.take_while(|((hostname, other), _)| *hostname == protected.hostname && other.starts_with(&path));
-    let is_within = |other: &str| {
-        other
-            .strip_prefix(&path)
-            .is_some_and(|rest| rest.is_empty() || (is_prefix && rest.starts_with('/')))
-    };
-    let within = below.take(MAX_COMPARED).filter(|((_, other), _)| is_within(other));
-
-    for route in within.flat_map(|(_, routes)| routes).take(MAX_COMPARED) {
-        // An exact path outranks a prefix, whatever their conditions.
-        let can_outrank = is_prefix || route.path_match == protected.path_match;
-        let has_all = conditions(protected).all(|own| conditions(route).any(|other| other == own));
+    for (open_rank, route) in near_routes(open, protected).take(MAX_COMPARED) {
         let mut added =
             conditions(route).filter(|other| !other.is_method() && conditions(protected).all(|own| own != *other));
-        if can_outrank
-            && has_all
+        if *open_rank < rank
             && (is_same_route(route, protected) || share_backend(route, protected))
-            && let Some(condition) = added.next()
+            && is_open_beside(route, protected)
+            && lacks_restriction_of(route, protected)
+            && let Some(Condition { kind, matched }) = added.next()
+            && Overlap::of(route, protected) == Overlap::Certain
         {
             // Whoever reads the text may not be allowed to read another Route.
             return Some(match rule_of(&route.name) {
                 Some(index) if is_same_route(route, protected) => {
-                    let Condition { kind, matched } = condition;
                     format!(
                         "a request with the {kind} {} matches the open rule {index}",
                         matched.name
@@ -86,13 +66,32 @@ pub fn way_around(open: &ConditionalRoutes, protected: &HttpRoute) -> Option<Str
     None
 }
 
+/// The `open` routes of the hostname of `protected` whose path may overlap with its own: first those with its path or a
+/// longer one, then regular expressions and shorter prefixes.
+fn near_routes<'o>(
+    open: &'o ConditionalRoutes,
+    protected: &'o HttpRoute,
+) -> impl Iterator<Item = &'o (usize, Arc<HttpRoute>)> {
+    let key = |path: Option<&str>| (Arc::clone(&protected.hostname), path.map(str::to_owned));
+    let path = path_of(protected).unwrap_or_default();
+    let longer = open.range(key(Some(path))..).take_while(move |((hostname, other), _)| {
+        *hostname == protected.hostname && other.as_ref().is_some_and(|other| other.starts_with(path))
+    });
+    let shorter = prefixes_of(path).filter(move |prefix| *prefix != path).map(Some);
+    let wider = std::iter::once(None)
+        .chain(shorter)
+        .filter_map(move |other| open.get(&key(other)));
+    longer.map(|(_, routes)| routes).chain(wider).flatten()
+}
+
 /// The problem for the protected `rule` at `listener`.
 pub(super) fn problem(rule: &ServedRule<'_>, listener: &HttpListener) -> Option<Problem> {
     let index = &rule.context.indexes.conditional_routes;
-    let open = index.get(listener.core.name.as_str(), || {
-        conditional_routes(listener.routes.iter())
-    });
-    let way = way_around(&open, rule.ir)?;
+    let open = index.get(listener.core.name.as_str(), || conditional_routes(listener));
+    if open.is_empty() {
+        return None;
+    }
+    let way = way_around(&open, rule.ir, rank_at(rule.context, listener, rule.ir)?)?;
     let cause = format!("rule {} restricts access, but {way}", rule.index);
     let problem = OUTRANKED_BY_OPEN_RULE.problem(rule.subject(), cause);
     Some(
@@ -126,12 +125,9 @@ fn conditions(route: &HttpRoute) -> impl Iterator<Item = Condition<'_>> {
         .flat_map(|(kind, matches)| matches.iter().map(move |matched| Condition { kind, matched }))
 }
 
-/// The path without a trailing slash, or else the regular expression.
-fn path_of(route: &HttpRoute) -> String {
-    match literal_path(route) {
-        Some(path) => path.trim_end_matches('/').to_owned(),
-        None => pattern_of(route),
-    }
+/// The path without a trailing slash; `None` for a regular expression.
+fn path_of(route: &HttpRoute) -> Option<&str> {
+    Some(literal_path(route)?.trim_end_matches('/'))
 }
 
 fn is_same_route(one: &HttpRoute, other: &HttpRoute) -> bool {

@@ -1,33 +1,26 @@
-//! The checks that a policy's `spec` makes of clients, in a form in which two policies can be compared.
+//! Splits the protections in a policy's `spec` into single checks, by which two policies can be compared.
 //!
 //! Other values for the same check, such as another issuer, address range or limit, are a deliberate override.
 
+use gateway_ir::protection::{ProtectionKind, Role, Strength, client_validation};
 use gateway_ir::tls::TlsConfig;
 use serde_json::{Value, json};
 
 use crate::facts::{items_at, value_at};
 
 /// The field with the rules that allow and deny requests.
-pub(super) const AUTHORIZATION: &str = "authorization";
+pub(super) const AUTHORIZATION: &str = ProtectionKind::Authorization.field();
 
-const CLIENT_VALIDATION: &str = "tls.clientValidation";
+const CLIENT_VALIDATION: &str = ProtectionKind::ClientValidation.field();
 const SUBJECT_ALT_NAMES: &str = "tls.clientValidation.subjectAltNames";
 const SPKI_HASHES: &str = "tls.clientValidation.spkiHashes";
 const CERTIFICATE_HASHES: &str = "tls.clientValidation.certificateHashes";
 const REVOCATION_LIST: &str = "tls.clientValidation.crl";
 
-/// The fields that are a check whatever their value.
-const PLAIN_FIELDS: [&str; 6] = ["apiKeyAuth", "basicAuth", "jwt", "oidc", "extAuth", "csrf"];
-
 /// The fields of a BackendTrafficPolicy that have a list of `rules`.
-pub(super) const RATE_LIMITS: [&str; 2] = ["rateLimit.global", "rateLimit.local"];
-
-/// The lists of an EnvoyExtensionPolicy, each with the fields that identify an extension in it.
-const EXTENSIONS: [(&str, [&str; 2]); 4] = [
-    ("wasm", ["name", "rootID"]),
-    ("extProc", ["backendRef", "backendRefs"]),
-    ("lua", ["inline", "valueRef"]),
-    ("dynamicModule", ["name", "filterName"]),
+pub(super) const RATE_LIMITS: [&str; 2] = [
+    ProtectionKind::GlobalRateLimit.field(),
+    ProtectionKind::LocalRateLimit.field(),
 ];
 
 /// What an authorization rule can require of a request.
@@ -83,6 +76,11 @@ impl SecurityCheck {
         }
     }
 
+    /// Whether it is `kind`, or a part of it.
+    pub(super) fn is_of(&self, kind: ProtectionKind) -> bool {
+        self.field.starts_with(kind.field())
+    }
+
     /// Whether `checks` has the same check.
     pub(super) fn is_among(&self, checks: &[Self]) -> bool {
         checks
@@ -101,21 +99,59 @@ impl SecurityCheck {
 /// The checks in the `spec` of a policy of any kind. A whole field comes before its parts.
 pub(super) fn of_spec(spec: &Value) -> Vec<SecurityCheck> {
     let mut checks = Vec::new();
-    for field in PLAIN_FIELDS {
-        if is_set(spec, field) {
-            checks.push(SecurityCheck::whole(field));
+    for &kind in ProtectionKind::ALL {
+        if let Some(strength) = kind.in_spec(spec).filter(|strength| strength.can_refuse()) {
+            checks.push(SecurityCheck::whole(kind.field()));
+            add_parts(kind, strength, spec, &mut checks);
         }
     }
-    add_strict_modes(spec, &mut checks);
-    add_authorization(spec, &mut checks);
-    add_rate_limits(spec, &mut checks);
-    add_extensions(spec, &mut checks);
-    add_client_validation(spec, &mut checks);
     checks
+}
+
+/// Adds the strict mode of `kind`, and the items of its list.
+fn add_parts(kind: ProtectionKind, strength: Strength, spec: &Value, checks: &mut Vec<SecurityCheck>) {
+    let field = kind.field();
+    let strict_mode = |name, remedy| (strength == Strength::Strict).then(|| SecurityCheck::mode(field, name, remedy));
+    let parts = match kind {
+        ProtectionKind::Jwt => Vec::from_iter(strict_mode(
+            "requirement of a valid JWT",
+            "remove `jwt.optional` and `jwt.failOpen`",
+        )),
+        ProtectionKind::ExtAuth => Vec::from_iter(strict_mode(
+            "`extAuth` while the authorization service is down",
+            "remove `extAuth.failOpen`",
+        )),
+        ProtectionKind::Csrf => Vec::from_iter(strict_mode(
+            "enforcement of `csrf`",
+            "remove `csrf.shadowFraction`, and `*` from `csrf.additionalOrigins`",
+        )),
+        ProtectionKind::ClientValidation => {
+            let mut restrictions = vec![SUBJECT_ALT_NAMES, SPKI_HASHES, CERTIFICATE_HASHES, REVOCATION_LIST];
+            restrictions.retain(|field| is_set(spec, field));
+            certificate_checks(strength, &restrictions)
+        }
+        ProtectionKind::Authorization => authorization_checks(spec),
+        ProtectionKind::LocalRateLimit | ProtectionKind::GlobalRateLimit => rate_limit_rules(spec, field),
+        ProtectionKind::Wasm => extensions(spec, kind, ["name", "rootID"]),
+        ProtectionKind::ExtProc => extensions(spec, kind, ["backendRef", "backendRefs"]),
+        ProtectionKind::Lua => extensions(spec, kind, ["inline", "valueRef"]),
+        ProtectionKind::DynamicModule => extensions(spec, kind, ["name", "filterName"]),
+        ProtectionKind::ApiKeyAuth
+        | ProtectionKind::BasicAuth
+        | ProtectionKind::Oidc
+        | ProtectionKind::ForwardAuth
+        | ProtectionKind::ExternalAuthFilter
+        | ProtectionKind::ConnectionLimit
+        | ProtectionKind::BackendTls => Vec::new(),
+    };
+    checks.extend(parts);
 }
 
 /// The checks of client certificates that a listener with `tls` makes.
 pub(super) fn of_listener(tls: &TlsConfig) -> Vec<SecurityCheck> {
+    let Some(strength) = client_validation(Some(tls)).filter(|strength| strength.can_refuse()) else {
+        return Vec::new();
+    };
     let mut restrictions = Vec::new();
     for (field, values) in [
         (SUBJECT_ALT_NAMES, tls.match_typed_subject_alt_names.len()),
@@ -127,14 +163,20 @@ pub(super) fn of_listener(tls: &TlsConfig) -> Vec<SecurityCheck> {
             restrictions.push(field);
         }
     }
-    let is_verified = tls.client_validation_enabled && !tls.accept_untrusted;
-    certificate_checks(tls.require_client_certificate, is_verified, &restrictions)
+    let mut checks = vec![SecurityCheck::whole(CLIENT_VALIDATION)];
+    checks.extend(certificate_checks(strength, &restrictions));
+    checks
 }
 
 /// Whether `spec` has an `authorization` that denies nothing.
 pub(super) fn authorizes_everyone(spec: &Value) -> bool {
-    let mut rules = items_at(spec, "authorization.rules").iter();
-    allows_by_default(spec) && rules.all(is_allow_rule)
+    ProtectionKind::Authorization.in_spec(spec) == Some(Strength::Inert)
+}
+
+/// Whether `spec` has a protection that may decide which clients have access.
+pub(super) fn restricts_access(spec: &Value) -> bool {
+    let mut kinds = ProtectionKind::ALL.iter().filter(|kind| kind.role() != Role::Origin);
+    kinds.any(|kind| kind.in_spec(spec).is_some_and(Strength::can_refuse))
 }
 
 /// Whether `spec` has an `authorization` that allows nothing.
@@ -152,10 +194,6 @@ pub(super) fn is_set(object: &Value, path: &str) -> bool {
     }
 }
 
-fn is_true(object: &Value, path: &str) -> bool {
-    value_at(object, path) == Some(&Value::Bool(true))
-}
-
 fn allows_by_default(spec: &Value) -> bool {
     value_at(spec, "authorization.defaultAction").and_then(Value::as_str) == Some("Allow")
 }
@@ -169,31 +207,9 @@ fn identity(item: &Value, fields: &[&str]) -> Value {
     fields.iter().map(|field| json!(item.get(field))).collect()
 }
 
-fn add_strict_modes(spec: &Value, checks: &mut Vec<SecurityCheck>) {
-    if is_set(spec, "jwt") && !is_true(spec, "jwt.optional") && !is_true(spec, "jwt.failOpen") {
-        let remedy = "remove `jwt.optional` and `jwt.failOpen`";
-        checks.push(SecurityCheck::mode("jwt", "requirement of a valid JWT", remedy));
-    }
-    if is_set(spec, "extAuth") && !is_true(spec, "extAuth.failOpen") {
-        let name = "`extAuth` while the authorization service is down";
-        checks.push(SecurityCheck::mode("extAuth", name, "remove `extAuth.failOpen`"));
-    }
-
-    let shadowed = value_at(spec, "csrf.shadowFraction.numerator").and_then(Value::as_u64);
-    let trusts_every_origin = items_at(spec, "csrf.additionalOrigins").contains(&json!("*"));
-    if is_set(spec, "csrf") && shadowed.is_none_or(|share| share == 0) && !trusts_every_origin {
-        let remedy = "remove `csrf.shadowFraction`, and `*` from `csrf.additionalOrigins`";
-        checks.push(SecurityCheck::mode("csrf", "enforcement of `csrf`", remedy));
-    }
-}
-
-/// Adds each `Deny` rule, and each kind of condition that all allowed requests have to meet.
-fn add_authorization(spec: &Value, checks: &mut Vec<SecurityCheck>) {
-    if !is_set(spec, AUTHORIZATION) || authorizes_everyone(spec) {
-        return;
-    }
-    checks.push(SecurityCheck::whole(AUTHORIZATION));
-
+/// Each `Deny` rule, and each kind of condition that all allowed requests have to meet.
+fn authorization_checks(spec: &Value) -> Vec<SecurityCheck> {
+    let mut checks = Vec::new();
     let mut allow_rules = Vec::new();
     for (index, rule) in items_at(spec, "authorization.rules").iter().enumerate() {
         if is_allow_rule(rule) {
@@ -207,7 +223,7 @@ fn add_authorization(spec: &Value, checks: &mut Vec<SecurityCheck>) {
     }
 
     if allows_by_default(spec) || allow_rules.is_empty() {
-        return;
+        return checks;
     }
     for condition in CONDITIONS {
         if allow_rules.iter().all(|rule| is_set(rule, condition)) {
@@ -216,65 +232,42 @@ fn add_authorization(spec: &Value, checks: &mut Vec<SecurityCheck>) {
             checks.push(SecurityCheck::mode(AUTHORIZATION, &name, &remedy));
         }
     }
+    checks
 }
 
-fn add_rate_limits(spec: &Value, checks: &mut Vec<SecurityCheck>) {
-    for field in RATE_LIMITS {
-        let path = format!("{field}.rules");
-        if is_set(spec, &path) {
-            checks.push(SecurityCheck::whole(field));
-        }
-        for (index, rule) in items_at(spec, &path).iter().enumerate() {
-            let clients = json!(items_at(rule, "clientSelectors"));
-            checks.push(SecurityCheck::item(field, &path, index, clients));
-        }
+fn rate_limit_rules(spec: &Value, field: &'static str) -> Vec<SecurityCheck> {
+    let path = format!("{field}.rules");
+    let mut checks = Vec::new();
+    for (index, rule) in items_at(spec, &path).iter().enumerate() {
+        let clients = json!(items_at(rule, "clientSelectors"));
+        checks.push(SecurityCheck::item(field, &path, index, clients));
     }
+    checks
 }
 
-/// Any extension may refuse requests.
-fn add_extensions(spec: &Value, checks: &mut Vec<SecurityCheck>) {
-    for (field, identifying) in EXTENSIONS {
-        if is_set(spec, field) {
-            checks.push(SecurityCheck::whole(field));
-        }
-        for (index, extension) in items_at(spec, field).iter().enumerate() {
-            // A Wasm module needs no name.
-            let is_anonymous = field == "wasm" && !is_set(extension, "name");
-            let fields: &[&str] = if is_anonymous { &["code"] } else { &identifying };
-            checks.push(SecurityCheck::item(field, field, index, identity(extension, fields)));
-        }
+/// Each extension of `kind`, which its `identifying` fields tell from the others.
+fn extensions(spec: &Value, kind: ProtectionKind, identifying: [&str; 2]) -> Vec<SecurityCheck> {
+    let field = kind.field();
+    let mut checks = Vec::new();
+    for (index, extension) in items_at(spec, field).iter().enumerate() {
+        // A Wasm module needs no name.
+        let is_anonymous = kind == ProtectionKind::Wasm && !is_set(extension, "name");
+        let fields: &[&str] = if is_anonymous { &["code"] } else { &identifying };
+        checks.push(SecurityCheck::item(field, field, index, identity(extension, fields)));
     }
+    checks
 }
 
-fn add_client_validation(spec: &Value, checks: &mut Vec<SecurityCheck>) {
-    let Some(validation) = value_at(spec, CLIENT_VALIDATION) else {
-        return;
-    };
-    let mode = match validation.get("mode").and_then(Value::as_str) {
-        Some(mode) => mode,
-        None if is_true(validation, "optional") => "VerifyIfGiven",
-        None => "RequireAndVerify",
-    };
-    let mut restrictions = vec![SUBJECT_ALT_NAMES, SPKI_HASHES, CERTIFICATE_HASHES, REVOCATION_LIST];
-    restrictions.retain(|field| is_set(spec, field));
-
-    let is_required = matches!(mode, "RequireAny" | "RequireAndVerify");
-    let is_verified = matches!(mode, "VerifyIfGiven" | "RequireAndVerify");
-    checks.extend(certificate_checks(is_required, is_verified, &restrictions));
-}
-
-/// The checks of client certificates. `restrictions` are the fields that reject some certificates of the CA.
-fn certificate_checks(is_required: bool, is_verified: bool, restrictions: &[&'static str]) -> Vec<SecurityCheck> {
+/// The parts of a client validation. `restrictions` are the fields that reject some certificates of the CA.
+fn certificate_checks(strength: Strength, restrictions: &[&'static str]) -> Vec<SecurityCheck> {
     let remedy = "set `tls.clientValidation.mode: RequireAndVerify`";
     let mut checks = Vec::new();
-    if is_required || is_verified {
-        checks.push(SecurityCheck::whole(CLIENT_VALIDATION));
-    }
-    if is_required {
+    if strength.is_required() {
         let name = "requirement of a client certificate";
         checks.push(SecurityCheck::mode(CLIENT_VALIDATION, name, remedy));
     }
-    if is_verified {
+    // The lenient mode trusts any certificate.
+    if strength != Strength::Lenient {
         let name = "verification of client certificates";
         checks.push(SecurityCheck::mode(CLIENT_VALIDATION, name, remedy));
         checks.extend(restrictions.iter().copied().map(SecurityCheck::whole));

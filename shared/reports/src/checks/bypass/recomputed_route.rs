@@ -7,9 +7,9 @@ use gateway_api::raw_object::RawKind::{EnvoyExtensionPolicy, SecurityPolicy};
 use gateway_findings::catalogue::RECOMPUTED_ROUTE_REFUSED;
 use gateway_findings::problem::Problem;
 use gateway_ir::route::http::HttpRoute;
+use gateway_ir::route::overlap::Overlap;
 use gateway_xds::skipped_protections;
 
-use crate::checks::paths::{literal_path, matches_path};
 use crate::traffic::rule::{ServedRule, Setting};
 
 /// A problem for each such protection of `rule`, in the fleet `ir_key`.
@@ -45,7 +45,7 @@ pub(crate) fn problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
         let Some(header) = headers.find(|header| recomputes_with(first, header)) else {
             continue;
         };
-        if !share_paths(first, rule.ir) {
+        if Overlap::of_paths(first, rule.ir) != Overlap::Certain {
             continue;
         }
         for field in skipped_protections(first, rule.ir, &xds.filter_order) {
@@ -89,12 +89,6 @@ fn recomputes_with(route: &HttpRoute, header: &str) -> bool {
         }
     }
     written.iter().any(|name| name.eq_ignore_ascii_case(header))
-}
-
-fn share_paths(one: &HttpRoute, other: &HttpRoute) -> bool {
-    let takes_path_of =
-        |route: &HttpRoute, owner: &HttpRoute| matches_path(route, literal_path(owner).unwrap_or("/")) == Some(true);
-    one.path_match == other.path_match || takes_path_of(one, other) || takes_path_of(other, one)
 }
 
 fn problem(rule: &ServedRule<'_>, header: &str, field: &str) -> Option<Problem> {

@@ -50,7 +50,7 @@ impl RouteGuard {
         let mut range: Option<(usize, usize)> = None;
         for route in routes.filter(|route| route.security.is_some() || route.envoy_extensions.is_some()) {
             for (index, protection) in PROTECTIONS.iter().enumerate() {
-                if (protection.recomputes)(route) {
+                if protection.recomputes(route) {
                     let (first, last) = range.unwrap_or((index, index));
                     range = Some((first.min(index), last.max(index)));
                 }
@@ -128,7 +128,7 @@ impl RouteGuard {
             }
             let recorder = recorder_name(protection, place);
             // Envoy logs this name as the matched policy.
-            let name = format!("recomputed_route_skipped_{}", protection.field);
+            let name = format!("recomputed_route_skipped_{}", protection.kind.field());
             rules.policies.insert(name, lacks_any(&recorder, &fingerprints));
             match place {
                 Recorded::AtStart => at_start.append(&mut fingerprints),
@@ -168,7 +168,7 @@ pub fn skipped_protections(first: &HttpRoute, second: &HttpRoute, order: &[Filte
             place == Recorded::AtStart || (protection.chosen_by == ChosenBy::BothRoutes && present.is_empty());
         let required = protection.fingerprints(second);
         if is_decided_by_first && required.iter().any(|fingerprint| !present.contains(fingerprint)) {
-            fields.push(protection.field);
+            fields.push(protection.kind.field());
         }
     }
     fields
@@ -183,7 +183,7 @@ pub(super) fn assumed_order() -> Vec<&'static str> {
 fn recorder_name(protection: &Protection, place: Recorded) -> String {
     match place {
         Recorded::AtStart => FIRST_RECORDER.to_owned(),
-        Recorded::AtFilter => format!("{FIRST_RECORDER}/{}", protection.field),
+        Recorded::AtFilter => format!("{FIRST_RECORDER}/{}", protection.kind.field()),
     }
 }
 

@@ -1,14 +1,13 @@
-//! The kinds of filters that can refuse a request, and the fingerprints of their settings on a route.
+//! The filters that enforce the protections of a route, and the fingerprints of their settings.
 //!
 //! Two settings have the same fingerprint if they check the same. The names of their policies and the endpoints of their
 //! services are therefore left out.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use gateway_api::names::hash;
 use gateway_ir::destination::RouteDestination;
-use gateway_ir::extensions::ext_proc::ExtProc;
-use gateway_ir::protection::FINGERPRINT_PREFIX;
+use gateway_ir::protection::{FINGERPRINT_PREFIX, ProtectionKind, Role, Strength};
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::traffic::rate_limit::RateLimit;
 use serde::Serialize;
@@ -21,16 +20,15 @@ use crate::http_filters::security::{
 
 /// One kind of filter that can refuse a request.
 pub(super) struct Protection {
-    /// The field or filter type that asks for it.
-    pub(super) field: &'static str,
+    pub(super) kind: ProtectionKind,
     /// The beginning of its filters' names.
     pub(super) filter: &'static str,
     pub(super) chosen_by: ChosenBy,
-    /// Whether it can move a request of this route to another.
-    pub(super) recomputes: fn(&HttpRoute) -> bool,
-    /// Adds the settings that it has on a route.
-    describe: fn(&HttpRoute, &mut Fingerprints<'_>) -> Option<()>,
+    describe: Describe,
 }
+
+/// Adds the settings that a protection has on a route.
+type Describe = fn(&HttpRoute, &mut Fingerprints<'_>) -> Option<()>;
 
 /// The route that decides what a filter checks.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -44,25 +42,58 @@ pub(super) enum ChosenBy {
 }
 
 impl Protection {
-    const fn new(
-        field: &'static str,
-        filter: &'static str,
-        chosen_by: ChosenBy,
-        describe: fn(&HttpRoute, &mut Fingerprints<'_>) -> Option<()>,
-    ) -> Self {
-        Self {
-            field,
+    /// `None` for a kind that has no HTTP filter of its own.
+    fn new(kind: ProtectionKind) -> Option<Self> {
+        use ChosenBy::{BothRoutes, CurrentRoute, FirstRoute};
+        let (filter, chosen_by, describe): (_, _, Describe) = match kind {
+            ProtectionKind::Csrf => (csrf::KIND.name, CurrentRoute, origins),
+            ProtectionKind::ExtAuth => (ext_auth::KIND.name, FirstRoute, authorizer),
+            ProtectionKind::ApiKeyAuth => (api_key_auth::KIND.name, BothRoutes, keys),
+            ProtectionKind::BasicAuth => (basic_auth::KIND.name, FirstRoute, users),
+            ProtectionKind::Oidc => (oidc::KIND.name, CurrentRoute, login),
+            ProtectionKind::Jwt => (jwt::KIND.name, CurrentRoute, tokens),
+            ProtectionKind::Lua => (lua::KIND.name, FirstRoute, scripts),
+            ProtectionKind::ExtProc => (ext_proc::KIND.name, FirstRoute, processors),
+            ProtectionKind::Wasm => (wasm::KIND.name, FirstRoute, wasm_modules),
+            ProtectionKind::DynamicModule => (dynamic_module::KIND.name, FirstRoute, dynamic_modules),
+            ProtectionKind::Authorization => (authorization::KIND.name, CurrentRoute, rules),
+            ProtectionKind::ExternalAuthFilter => (external_auth::KIND.name, FirstRoute, auth_filters),
+            ProtectionKind::LocalRateLimit => (local::KIND.name, CurrentRoute, local_limit),
+            ProtectionKind::GlobalRateLimit => (global::KIND.name, CurrentRoute, global_limit),
+            ProtectionKind::ForwardAuth
+            | ProtectionKind::ConnectionLimit
+            | ProtectionKind::ClientValidation
+            | ProtectionKind::BackendTls => return None,
+        };
+        Some(Self {
+            kind,
             filter,
             chosen_by,
-            recomputes: |_| false,
             describe,
+        })
+    }
+
+    /// Whether it can move a request of `route` to another route.
+    pub(super) fn recomputes(&self, route: &HttpRoute) -> bool {
+        let security = route.security.as_deref();
+        match self.kind {
+            ProtectionKind::ExtAuth => {
+                let auth = security.and_then(|security| security.ext_auth.as_ref());
+                auth.is_some_and(|auth| auth.recompute_route == Some(true))
+            }
+            ProtectionKind::Jwt => {
+                let jwt = security.and_then(|security| security.jwt.as_ref());
+                let mut providers = jwt.into_iter().flat_map(|jwt| &jwt.providers);
+                providers.any(|provider| provider.recompute_route == Some(true))
+            }
+            kind => kind.role() == Role::Extension && kind.on_route(route).is_some_and(Strength::can_refuse),
         }
     }
 
     /// One fingerprint for each thing that it does on `route`.
     pub(super) fn fingerprints(&self, route: &HttpRoute) -> Vec<String> {
         let mut fingerprints = Fingerprints {
-            field: self.field,
+            field: self.kind.field(),
             route: &route.name,
             values: Vec::new(),
         };
@@ -72,62 +103,13 @@ impl Protection {
 }
 
 /// All kinds, in their default order.
-pub(super) const PROTECTIONS: &[Protection] = &[
-    Protection::new("csrf", csrf::KIND.name, ChosenBy::CurrentRoute, origins),
-    Protection {
-        recomputes: |route| {
-            let auth = route.security.as_ref().and_then(|security| security.ext_auth.as_ref());
-            auth.is_some_and(|auth| auth.recompute_route == Some(true))
-        },
-        ..Protection::new("extAuth", ext_auth::KIND.name, ChosenBy::FirstRoute, authorizer)
-    },
-    Protection::new("apiKeyAuth", api_key_auth::KIND.name, ChosenBy::BothRoutes, keys),
-    Protection::new("basicAuth", basic_auth::KIND.name, ChosenBy::FirstRoute, users),
-    Protection::new("oidc", oidc::KIND.name, ChosenBy::CurrentRoute, login),
-    Protection {
-        recomputes: |route| {
-            let jwt = route.security.as_ref().and_then(|security| security.jwt.as_ref());
-            let mut providers = jwt.into_iter().flat_map(|jwt| &jwt.providers);
-            providers.any(|provider| provider.recompute_route == Some(true))
-        },
-        ..Protection::new("jwt", jwt::KIND.name, ChosenBy::CurrentRoute, tokens)
-    },
-    Protection {
-        recomputes: |route| route.envoy_extensions.iter().any(|all| !all.luas.is_empty()),
-        ..Protection::new("lua", lua::KIND.name, ChosenBy::FirstRoute, scripts)
-    },
-    Protection {
-        recomputes: |route| active_processors(route).next().is_some(),
-        ..Protection::new("extProc", ext_proc::KIND.name, ChosenBy::FirstRoute, processors)
-    },
-    Protection {
-        recomputes: |route| route.envoy_extensions.iter().any(|all| !all.wasms.is_empty()),
-        ..Protection::new("wasm", wasm::KIND.name, ChosenBy::FirstRoute, wasm_modules)
-    },
-    Protection {
-        recomputes: |route| route.envoy_extensions.iter().any(|all| !all.dynamic_modules.is_empty()),
-        ..Protection::new(
-            "dynamicModule",
-            dynamic_module::KIND.name,
-            ChosenBy::FirstRoute,
-            dynamic_modules,
-        )
-    },
-    Protection::new("authorization", authorization::KIND.name, ChosenBy::CurrentRoute, rules),
-    Protection::new(
-        "ExternalAuth",
-        external_auth::KIND.name,
-        ChosenBy::FirstRoute,
-        auth_filters,
-    ),
-    Protection::new("rateLimit.local", local::KIND.name, ChosenBy::CurrentRoute, local_limit),
-    Protection::new(
-        "rateLimit.global",
-        global::KIND.name,
-        ChosenBy::CurrentRoute,
-        global_limit,
-    ),
-];
+pub(super) static PROTECTIONS: LazyLock<Vec<Protection>> = LazyLock::new(|| {
+    ProtectionKind::ALL
+        .iter()
+        .copied()
+        .filter_map(Protection::new)
+        .collect()
+});
 
 /// The fingerprints of one kind on one route.
 struct Fingerprints<'a> {
@@ -249,14 +231,10 @@ fn scripts(route: &HttpRoute, fingerprints: &mut Fingerprints<'_>) -> Option<()>
     Some(())
 }
 
-/// A processor in shadow mode neither changes nor refuses a request.
-fn active_processors(route: &HttpRoute) -> impl Iterator<Item = &ExtProc> {
-    let all = route.envoy_extensions.iter().flat_map(|all| &all.ext_procs);
-    all.filter(|processor| processor.shadow_mode != Some(true))
-}
-
 fn processors(route: &HttpRoute, fingerprints: &mut Fingerprints<'_>) -> Option<()> {
-    for mut processor in active_processors(route).cloned() {
+    // A processor in shadow mode neither changes nor refuses a request.
+    let all = route.envoy_extensions.as_ref()?.ext_procs.iter();
+    for mut processor in all.filter(|processor| processor.shadow_mode != Some(true)).cloned() {
         processor.name.clear();
         processor.traffic = None;
         keep_backends(&mut processor.destination);

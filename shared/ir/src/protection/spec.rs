@@ -1,0 +1,104 @@
+//! The protections in the `spec` of a policy, which may be invalid or not in effect.
+
+use gateway_api::raw_object::RawKind;
+use serde_json::Value;
+
+use super::kind::{ProtectionKind, Strength};
+
+/// The protections in the `spec` of a policy of kind `policy`, in the order of their table.
+pub fn protections_in(policy: RawKind, spec: &Value) -> impl Iterator<Item = (ProtectionKind, Strength)> {
+    let of_policy = ProtectionKind::ALL
+        .iter()
+        .filter(move |kind| kind.policy() == Some(policy));
+    of_policy.filter_map(|&kind| Some((kind, kind.in_spec(spec)?)))
+}
+
+impl ProtectionKind {
+    /// Its strength in the `spec` of a policy of its kind; `None` if it isn't set.
+    pub fn in_spec(self, spec: &Value) -> Option<Strength> {
+        let settings = self.field().split('.').try_fold(spec, Value::get)?;
+        if settings.is_null() || settings.as_array().is_some_and(Vec::is_empty) {
+            return None;
+        }
+        match self {
+            Self::ConnectionLimit
+            | Self::ApiKeyAuth
+            | Self::BasicAuth
+            | Self::Oidc
+            | Self::Lua
+            | Self::DynamicModule
+            | Self::BackendTls => Some(Strength::Strict),
+            Self::ClientValidation => Some(client_validation(settings)),
+            Self::Csrf => Some(csrf(settings)),
+            Self::ExtAuth => Some(service(settings)),
+            Self::Jwt => {
+                let is_optional = is_true(settings, "optional") || is_true(settings, "failOpen");
+                Some(Strength::strict_unless(is_optional, Strength::Optional))
+            }
+            Self::ExtProc | Self::Wasm => items(Some(settings)).iter().map(service).max(),
+            Self::Authorization => {
+                let rules = items(settings.get("rules")).iter();
+                let allows = rules.map(|rule| text(rule, "action") == Some("Allow"));
+                Some(Strength::of_rules(
+                    text(settings, "defaultAction") == Some("Allow"),
+                    allows,
+                ))
+            }
+            Self::LocalRateLimit | Self::GlobalRateLimit => items(settings.get("rules")).iter().map(rate_limit).max(),
+            // The script may be in a ConfigMap, and the filter is in no policy.
+            Self::ForwardAuth | Self::ExternalAuthFilter => None,
+        }
+    }
+}
+
+fn client_validation(settings: &Value) -> Strength {
+    let is_optional = match text(settings, "mode") {
+        Some("Request") => return Strength::Inert,
+        Some("RequireAny") => return Strength::Lenient,
+        Some(mode) => mode == "VerifyIfGiven",
+        None => is_true(settings, "optional"),
+    };
+    // With any of these, Envoy rejects a client without a certificate.
+    let mut lists = vec![settings.get("certificateHashes"), settings.get("spkiHashes")];
+    if let Some(Value::Object(names)) = settings.get("subjectAltNames") {
+        lists.extend(names.values().map(Some));
+    }
+    let accepts_any_name = lists.into_iter().all(|list| items(list).is_empty());
+    Strength::strict_unless(is_optional && accepts_any_name, Strength::Optional)
+}
+
+fn csrf(settings: &Value) -> Strength {
+    let shadowed = settings.pointer("/shadowFraction/numerator").and_then(Value::as_u64);
+    let mut origins = items(settings.get("additionalOrigins"))
+        .iter()
+        .filter_map(Value::as_str);
+    let trusts_every_origin = origins.any(|origin| origin == "*" || origin.ends_with("://*"));
+    Strength::strict_unless(shadowed > Some(0) || trusts_every_origin, Strength::Optional)
+}
+
+/// The strength of an authorization service, an external processor or a Wasm module.
+fn service(settings: &Value) -> Strength {
+    if is_true(settings, "shadowMode") {
+        return Strength::Inert;
+    }
+    Strength::strict_unless(is_true(settings, "failOpen"), Strength::Lenient)
+}
+
+fn rate_limit(rule: &Value) -> Strength {
+    Strength::strict_unless(is_true(rule, "shadowMode"), Strength::Inert)
+}
+
+fn is_true(object: &Value, field: &str) -> bool {
+    object.get(field) == Some(&Value::Bool(true))
+}
+
+fn text<'v>(object: &'v Value, field: &str) -> Option<&'v str> {
+    object.get(field)?.as_str()
+}
+
+fn items(list: Option<&Value>) -> &[Value] {
+    match list {
+        Some(Value::Array(items)) => items,
+        _ => &[],
+    }
+}
