@@ -6,7 +6,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from file_forms import FORMS, SHAPES_IN_EACH_FORM
+from file_forms import FORMS, LONG_TEXTS, SHAPES_IN_EACH_FORM
 from gateway_testing.agent import LoadError
 from gateway_testing.machine import raise_file_limit
 from gateway_testing.shapes.catalog import FAMILIES, SHAPES
@@ -20,6 +20,7 @@ GROWTH_OF_ONE_CHANGE = 3
 NOISE_SECONDS = 0.01
 # A scan of text is so fast that it shows only with this many times the items.
 FORM_SCALE = 5
+ALL_SHAPES = SHAPES | {LONG_TEXTS.name: LONG_TEXTS}
 
 
 def measure(arguments: argparse.Namespace, shape: Shape, form: str | None, size: int) -> Costs:
@@ -50,14 +51,15 @@ def check(arguments: argparse.Namespace, shape: Shape, form: str | None) -> list
     return failures
 
 
-def select(names: list[str]) -> list[tuple[Shape, str | None]]:
+def select(names: list[str], only_form: str | None) -> list[tuple[Shape, str | None]]:
     """The shapes to measure, each with the form of its files if it is not the usual one."""
     selected: list[tuple[Shape, str | None]] = []
+    forms = [only_form] if only_form else list(FORMS)
     for name in names:
         if name == "forms":
-            selected += [(SHAPES[shape], form) for shape in SHAPES_IN_EACH_FORM for form in FORMS]
+            selected += [(shape, form) for shape in SHAPES_IN_EACH_FORM for form in forms]
         else:
-            selected += [(shape, None) for shape in FAMILIES.get(name) or [SHAPES[name]]]
+            selected += [(shape, only_form) for shape in FAMILIES.get(name) or [ALL_SHAPES[name]]]
     return selected
 
 
@@ -67,8 +69,9 @@ def main() -> None:
     parser.add_argument("--envoy", type=Path, required=True)
     groups = [*FAMILIES, "forms"]
     parser.add_argument(
-        "--only", nargs="+", choices=[*SHAPES, *groups], metavar="NAME", help="shapes, families or `forms`"
+        "--only", nargs="+", choices=[*ALL_SHAPES, *groups], metavar="NAME", help="shapes, families or `forms`"
     )
+    parser.add_argument("--form", choices=FORMS, help="measure only the plugin, with files of this form")
     parser.add_argument("--size", type=int, default=200, help="the smaller number of items [default: 200]")
     parser.add_argument("--plugin-only", action="store_true", help="start no agent")
     arguments = parser.parse_args()
@@ -78,7 +81,7 @@ def main() -> None:
 
     print(f"{'CPU time in ms':68}{arguments.size:9}{10 * arguments.size:10}{'growth':>8}")
     failures = []
-    for shape, form in select(arguments.only or groups):
+    for shape, form in select(arguments.only or groups, arguments.form):
         try:
             failures += check(arguments, shape, form)
         except (ShapeError, LoadError) as error:

@@ -1,5 +1,7 @@
 //! Finds the file and line that set a field of a document: in its source, its template, a patch or a values file.
 
+use std::borrow::Cow;
+
 use gateway_findings::report::ReportedObject;
 use gateway_yaml_edit as edit;
 use serde_json::Value;
@@ -76,14 +78,13 @@ impl Document {
     /// The line of the field at `path`, or else the first line of the document that isn't blank or a comment.
     fn line_in_source(&self, path: &str) -> usize {
         if !path.is_empty()
+            && !self.is_written_as_list()
             && let Some(object) = self.as_written()
             && let Some(line) = edit::line_of(self.source_text(), &object, path)
         {
             return self.line + (line - 1);
         }
-        let lines = self.source_text().lines().map(str::trim);
-        let leading_lines = lines.take_while(|line| line.is_empty() || line.starts_with('#'));
-        self.line + leading_lines.count()
+        self.line + lines_before_content(self.source_text())
     }
 
     /// The line of the template that most likely writes the field at `path`. Each key of the path is searched for below
@@ -131,7 +132,11 @@ impl Document {
 
     /// The strings and numbers in `rendered`, the value at `path`, that are neither in the source nor from a variable.
     fn changed_fields(&self, rendered: &Value, path: &str) -> Vec<ChangedField> {
-        let source = self.read_source();
+        let source = if self.is_written_as_list() {
+            self.source().map(Cow::Borrowed)
+        } else {
+            self.read_source()
+        };
         let mut changed = Vec::new();
         walk(rendered, path, &mut |path, value| {
             let written = source.as_deref().and_then(|source| value_at(source, path));
@@ -145,6 +150,23 @@ impl Document {
         });
         changed
     }
+}
+
+/// How many blank lines and comments `text` begins with. It reads no further: the next line may be a whole JSON list.
+fn lines_before_content(text: &str) -> usize {
+    let mut count = 0;
+    let mut is_in_comment = false;
+    for character in text.chars() {
+        if character == '\n' {
+            count += 1;
+            is_in_comment = false;
+        } else if character == '#' {
+            is_in_comment = true;
+        } else if !is_in_comment && !character.is_whitespace() {
+            break;
+        }
+    }
+    count
 }
 
 /// Whether the YAML `line` starts with `key`, possibly as the first key of a list item.

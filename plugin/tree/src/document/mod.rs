@@ -155,17 +155,22 @@ impl Document {
         {
             return [api_version, kind].map(str::to_owned);
         }
-        if !text.contains("apiVersion") && !text.contains("kind") {
+        if !["apiVersion", "kind", "Kind"].iter().any(|word| text.contains(word)) {
             return [String::new(), String::new()];
         }
-        match self.read_source() {
-            Some(value) => [string_at(&value, "/apiVersion"), string_at(&value, "/kind")].map(str::to_owned),
-            None => {
-                let api_version = api_version.or_else(|| written_type::in_broken_text(text, "apiVersion"));
-                let kind = kind.or_else(|| written_type::in_broken_text(text, "kind"));
-                [api_version.unwrap_or_default(), kind.unwrap_or_default()].map(str::to_owned)
+        let Some(value) = self.read_source() else {
+            let [likely_api_version, likely_kind] = written_type::in_broken_text(text);
+            return [api_version.unwrap_or(likely_api_version), kind.unwrap_or(likely_kind)].map(str::to_owned);
+        };
+        let parsed = [string_at(&value, "/apiVersion"), string_at(&value, "/kind")];
+        if parsed == ["", ""] && text.contains("metadata") {
+            // A manifest with a comment or a mark before it can be valid YAML of another form, such as one string.
+            let likely = written_type::in_broken_text(text);
+            if !likely.contains(&"") {
+                return likely.map(str::to_owned);
             }
         }
+        parsed.map(str::to_owned)
     }
 
     /// All of `file` as one document, which isn't parsed.
@@ -253,6 +258,12 @@ impl Document {
             self.read_source()?;
         }
         self.parsed.identity.get()?.as_ref()
+    }
+
+    /// Whether its text is a list. The objects of a list share one document, so no step may read that text for each.
+    pub(crate) fn is_written_as_list(&self) -> bool {
+        self.written_identity()
+            .is_some_and(|identity| identity.kind.ends_with("List"))
     }
 
     /// Like [`Self::value`], for a step that may visit every object of a tree: the document doesn't keep the result.
@@ -374,9 +385,16 @@ impl Document {
         (self.rendered.is_some() || self.source_text().contains("sops")) && self.value().get("sops").is_some()
     }
 
-    /// Whether it is applied as it is written, and that isn't YAML.
+    /// Whether it is applied as it is written, and that isn't YAML, or not the object that the text seems to have.
     pub(crate) fn is_unparsable(&self) -> bool {
-        self.rendered.is_none() && self.written_identity().is_none()
+        let lacks_its_kind = |identity: &Identity| identity.kind.is_empty() && !self.kind.is_empty();
+        self.rendered.is_none() && self.written_identity().is_none_or(lacks_its_kind)
+    }
+
+    /// Whether it is meant to be an object of any kind, and can't be parsed. A CRD is large, so it isn't parsed for this.
+    pub(crate) fn is_broken_manifest(&self) -> bool {
+        let is_parsed = self.is_of_gitops() || (self.is_manifest() && self.kind != "CustomResourceDefinition");
+        is_parsed && (self.encoding_error.is_some() || self.is_unparsable())
     }
 
     /// Whether its text has Go or Jinja template actions, or variables that make it no YAML, and isn't an object as it is.

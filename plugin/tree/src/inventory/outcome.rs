@@ -196,8 +196,9 @@ impl Outcome {
             if let Some(subject) = Subject::of_kind(kind) {
                 self.add_checked(subject, document, &mut routes);
                 // Most Routes needn't be parsed again.
-                let may_lack_gateway =
-                    assumes_gateway || document.rendered.is_some() || document.source_text().contains("Service");
+                let may_have_service_parent =
+                    || !document.is_written_as_list() && document.source_text().contains("Service");
+                let may_lack_gateway = assumes_gateway || document.rendered.is_some() || may_have_service_parent();
                 if subject == Subject::Route
                     && may_lack_gateway
                     && lacks_gateway(document, &key.namespace, &cluster.expected)
