@@ -13,9 +13,6 @@ use gateway_resources::decode;
 
 use crate::exit::{Exit, Failure};
 
-/// The extensions a folder is searched for, as kubectl does.
-const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
-
 /// A file that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SourceFile {
@@ -153,8 +150,8 @@ pub fn names_directory(path: &Path) -> bool {
 
 /// Whether `path` is named like a manifest.
 pub fn has_manifest_extension(path: &Path) -> bool {
-    path.extension()
-        .is_some_and(|extension| EXTENSIONS.iter().any(|known| extension == *known))
+    path.file_name()
+        .is_some_and(|name| decode::has_manifest_extension(&name.to_string_lossy()))
 }
 
 /// The absolute path of `path`, which the user named, without links.
@@ -281,7 +278,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let at = |name: &str| folder.path().join(name);
         std::fs::create_dir(at("b")).unwrap();
-        std::fs::write(at("z.yaml"), "z: 1\n").unwrap();
+        std::fs::write(at("z.YAML"), "z: 1\n").unwrap();
         std::fs::write(at("b/a.json"), "{}").unwrap();
         std::fs::write(at("README.md"), "not a manifest").unwrap();
         std::fs::write(at(".z.yaml"), "half of a manif").unwrap();
@@ -291,7 +288,7 @@ mod tests {
         let names: Vec<_> = files.iter().map(|file| file.name.clone()).collect();
         assert_eq!(
             names,
-            [at("b/a.json").display().to_string(), at("z.yaml").display().to_string()]
+            [at("b/a.json").display().to_string(), at("z.YAML").display().to_string()]
         );
 
         std::fs::write(at("binary"), b"a\nb\0c").unwrap();

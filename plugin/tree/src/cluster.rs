@@ -99,12 +99,23 @@ fn is_always_reported(document: &Document) -> bool {
         || document.is_of_gateway()
         || has_gateway_kind
         || is_list_of_them
-        || is_broken_declaration(document)
+        || has_misspelled_kind(document)
+        || is_certainly_broken(document)
 }
 
-/// Whether `document` is an object of Flux or Argo CD that isn't YAML. They stop at its file.
-fn is_broken_declaration(document: &Document) -> bool {
-    document.is_of_gitops() && (document.is_unparsable() || document.encoding_error.is_some())
+fn has_misspelled_kind(document: &Document) -> bool {
+    document.is_manifest() && document.partial.is_none() && decode::is_misspelled_kind(document.group(), &document.kind)
+}
+
+/// Whether `document` is a manifest that can't be parsed, at which kubectl, Flux and Argo CD stop. That is uncertain if
+/// it may not be deployed, or if a tool may complete it first.
+fn is_certainly_broken(document: &Document) -> bool {
+    let has_placeholder = || {
+        ["{{", "{%", "<%", "${"]
+            .iter()
+            .any(|start| document.source_text().contains(start))
+    };
+    document.is_broken_manifest() && (document.is_of_gitops() || (document.partial.is_none() && !has_placeholder()))
 }
 
 /// Why the invalid field of `finding` may be valid in the cluster.
@@ -265,7 +276,11 @@ impl Decoding<'_> {
         let is_extension = extension_kinds.any(|kind| document.is(&kind.group, &kind.kind));
         let is_read = ObjectKind::named(&document.kind).is_some() || document.kind.ends_with("List") || is_extension;
         let is_read = document.is_manifest() && is_read;
-        document.is_named || document.is_of_gateway() || is_read || is_broken_declaration(document)
+        document.is_named
+            || document.is_of_gateway()
+            || is_read
+            || has_misspelled_kind(document)
+            || is_certainly_broken(document)
     }
 
     /// `decoded` with the locations of `document`; `None` if the document can't be checked. `text` is what was decoded,
@@ -293,7 +308,7 @@ impl Decoding<'_> {
             });
         }
         if !decoded.errors.is_empty() && !document.is_named && document.is_template() {
-            if document.is_of_gateway() || is_broken_declaration(document) {
+            if document.is_of_gateway() || document.is_of_gitops() {
                 let why = "a template that belongs to no chart".to_owned();
                 self.unchecked.push((document.file.name.clone(), why));
             }

@@ -158,6 +158,12 @@ fn exclude_patterns(directory: &Path, written: &Path, patterns: &[String]) -> Re
     builder.build()
 }
 
+/// Whether `path` has exactly one of `extensions`. Flux and Argo CD skip a file whose extension has another case.
+pub(crate) fn has_exact_extension(path: &Path, extensions: &[&str]) -> bool {
+    path.extension()
+        .is_some_and(|extension| extensions.iter().any(|known| extension == *known))
+}
+
 /// Whether a line of `text` names a kind that translation reads. The text isn't parsed.
 pub(crate) fn has_known_kind(text: &str) -> bool {
     let mut kinds = text.lines().filter_map(|line| line.strip_prefix("kind:"));
@@ -175,10 +181,9 @@ fn text_and_error(bytes: &[u8]) -> (String, Option<(usize, String)>) {
     }
 }
 
-/// Gives the `documents` of a file its encoding `error`. The file is unreadable unless one of them has to be valid.
+/// Gives the `documents` of a file its encoding `error`. The file is unreadable unless one of them is a manifest.
 fn mark_undecodable(documents: &mut [Document], error: (usize, String)) -> Result<(), Unreadable> {
-    let has_to_be_valid = |document: &Document| document.is_routing_object() || document.is_of_gitops();
-    if !documents.iter().any(has_to_be_valid) {
+    if !documents.iter().any(Document::is_applicable) {
         let (_, why) = error;
         return Err(Unreadable::Invalid(why));
     }

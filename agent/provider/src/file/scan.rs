@@ -6,6 +6,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use gateway_resources::decode;
+
 /// A file modified this shortly before it was read may change again without its mtime changing.
 const MTIME_RESOLUTION: Duration = Duration::from_millis(50);
 
@@ -166,10 +168,8 @@ pub(super) fn is_watched_file(path: &Path) -> bool {
 }
 
 fn is_manifest(path: &Path) -> bool {
-    matches!(
-        path.extension().and_then(|suffix| suffix.to_str()),
-        Some("yaml" | "yml" | "json")
-    )
+    path.file_name()
+        .is_some_and(|name| decode::has_manifest_extension(&name.to_string_lossy()))
 }
 
 /// The directories to watch for changes to `paths`, each with its current device and inode.

@@ -171,7 +171,7 @@ async fn created_changed_renamed_and_deleted_files_update_the_objects() {
     std::fs::remove_file(folder.path().join("c.yaml")).unwrap();
     watched.wait_for(&["json"]).await;
     std::fs::write(folder.path().join(".hidden.yaml"), namespace("hidden")).unwrap();
-    std::fs::write(folder.path().join("z.yaml"), namespace("z")).unwrap();
+    std::fs::write(folder.path().join("z.YAML"), namespace("z")).unwrap();
     watched.wait_for(&["json", "z"]).await;
 }
 

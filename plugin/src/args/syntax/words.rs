@@ -232,5 +232,5 @@ fn is_path(word: &OsStr, is_alone: bool) -> bool {
     if text == "/" || text == "all" || ExplainKind::parse(start).is_some() || !path.exists() {
         return false;
     }
-    is_alone || path.is_absolute() || ["/", ".yaml", ".yml", ".json"].iter().any(|end| text.ends_with(end))
+    is_alone || path.is_absolute() || text.ends_with('/') || gateway_plugin_input::input::has_manifest_extension(path)
 }

@@ -341,7 +341,7 @@ fn mark_partial(part: &mut DeployedPart, what: &str, why: &str) {
         return;
     }
     for document in &mut part.content.documents {
-        if document.is("", "Service") {
+        if document.is("", "Service") || document.is_broken_manifest() {
             document.partial.get_or_insert_with(|| why.into());
         }
     }

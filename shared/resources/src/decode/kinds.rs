@@ -141,7 +141,8 @@ fn typo_likelihood(group: &str, expected_group: &str) -> TypoLikelihood {
 /// Describes an object whose kind has the name of none of ours.
 fn unknown_kind(api_version: &str, group: &str, kind: &str) -> UnsupportedKind {
     let intended = intended_kinds(group, kind);
-    let typo = if is_gateway_group(group) {
+    let differs_only_in_case = intended.iter().any(|name| name.eq_ignore_ascii_case(kind));
+    let typo = if is_gateway_group(group) || differs_only_in_case {
         TypoLikelihood::Certain
     } else if !intended.is_empty() {
         TypoLikelihood::Possible
@@ -169,6 +170,11 @@ fn unknown_kind(api_version: &str, group: &str, kind: &str) -> UnsupportedKind {
         message,
         suggestion,
     }
+}
+
+/// Whether `kind` is none of ours, but looks like one in `group`.
+pub fn is_misspelled_kind(group: &str, kind: &str) -> bool {
+    ObjectKind::named(kind).is_none() && !intended_kinds(group, kind).is_empty()
 }
 
 /// Our kinds in `group` that `kind` may be a misspelling of.

@@ -36,6 +36,9 @@ const EMPTY_FIELD: &str = "is empty, so it has no effect; set a value or remove 
 const HELM_TEMPLATE: &str =
     "this is a Helm template; render it first: helm template CHART | kubectl gateway analyze -f -";
 
+/// The message for a document or an item of a list that is no mapping.
+const NO_OBJECT: &str = "expected a Kubernetes object with apiVersion, kind and metadata";
+
 /// Where the objects come from.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum ManifestForm {
@@ -121,6 +124,13 @@ impl FileDecoder<'_> {
     fn read_document(&mut self, document: &YamlDocument<'_>) {
         let earlier_errors = self.decoded.errors.len();
         match self.source.parse(document) {
+            Ok(Value::String(_) | Value::Sequence(_)) => {
+                let line = first_line(document);
+                let finding = self
+                    .source
+                    .finding(line, document.index, None, "", NO_OBJECT.to_owned());
+                self.report_syntax_error(document, finding);
+            }
             Ok(value) => {
                 let mut lines = None;
                 let location = ObjectLocation {
@@ -187,8 +197,7 @@ impl FileDecoder<'_> {
     /// Reads one object. Items of a typed list may omit `apiVersion` and `kind`, and then use `inherited`.
     fn read_object(&mut self, mut location: ObjectLocation<'_>, value: Value, inherited: Option<&TypeMeta>) {
         let Value::Mapping(mut map) = value else {
-            let message = "expected a Kubernetes object with apiVersion, kind and metadata".to_owned();
-            return self.error(&mut location, "", message);
+            return self.error(&mut location, "", NO_OBJECT.to_owned());
         };
         let type_meta = match take_type_meta(&mut map, inherited) {
             Ok(type_meta) => type_meta,

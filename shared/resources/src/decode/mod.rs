@@ -32,10 +32,21 @@ pub use self::documents::{YamlDocument, documents};
 use self::documents::{line_breaks, split_lines};
 pub use self::finding::ManifestFinding;
 pub use self::json::{ObjectDecodeError, object};
+pub use self::kinds::is_misspelled_kind;
 use self::lines::LineIndex;
 use self::manifest::{ManifestForm, manifest};
 use self::source::{ManifestSource, not_json};
 use self::typed::reword_serde_error;
+
+/// Whether a file with this name is read as a manifest in a directory. Unlike kubectl, it ignores the extension's case.
+pub fn has_manifest_extension(file_name: &str) -> bool {
+    let Some((_, extension)) = file_name.rsplit_once('.') else {
+        return false;
+    };
+    ["yaml", "yml", "json"]
+        .iter()
+        .any(|known| extension.eq_ignore_ascii_case(known))
+}
 
 /// Reads a hand-written manifest from bytes, which may not be valid text. `source` names the file in messages.
 pub fn bytes(source: &str, bytes: &[u8]) -> DecodedFile {

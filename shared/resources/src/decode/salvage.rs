@@ -59,6 +59,16 @@ mod tests {
     use super::super::applied;
 
     #[test]
+    fn json_policy_after_a_comment_or_in_an_array_is_kept_as_refused() {
+        let policy = r#"{"kind":"SecurityPolicy","metadata":{"name":"p"},"spec":{"targetRefs":[{"name":"cart"}]}}"#;
+        for text in [format!("// exported\n{policy}"), format!("[{policy}]")] {
+            let decoded = applied("p.json", &text);
+            let refusals: Vec<usize> = decoded.objects.iter().map(|object| object.refused.len()).collect();
+            assert_eq!((refusals, decoded.errors.len()), (vec![1], 1), "{text}");
+        }
+    }
+
+    #[test]
     fn policy_with_yaml_syntax_error_keeps_its_name_and_targets() {
         let text = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: SecurityPolicy\nmetadata: {name: p, namespace: shop}\n\
                     spec:\n  targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: cart}\n  basicAuth: {}\n";

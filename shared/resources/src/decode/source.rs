@@ -33,6 +33,15 @@ fn mistake_in_line(line: &str) -> Option<&'static str> {
     }
 }
 
+/// The first line, from 1, that begins with `//` or `/*`, if `text` is meant to be JSON.
+fn json_comment_line(text: &str) -> Option<usize> {
+    if !text.trim_start().starts_with(['{', '[', '/']) {
+        return None;
+    }
+    let is_comment = |line: &str| ["//", "/*"].iter().any(|start| line.trim_start().starts_with(start));
+    text.lines().position(is_comment).map(|index| index + 1)
+}
+
 /// The line on which a second object begins without `---` before it.
 fn second_object(text: &str) -> Option<usize> {
     let api_version_line = second_line_starting_with(text, "apiVersion:")?;
@@ -159,7 +168,16 @@ impl ManifestSource<'_> {
             return Ok(value);
         }
 
-        parse_yaml(document.text).map_err(|error| {
+        // YAML may take the comment and all that follows for one string.
+        let parsed = parse_yaml(document.text);
+        if !matches!(parsed, Ok(Value::Mapping(_)))
+            && let Some(line) = json_comment_line(document.text)
+        {
+            let message = "not JSON: JSON has no comments; remove the comment".to_owned();
+            return Err(self.finding(document.line + line - 1, document.index, None, "", message));
+        }
+
+        parsed.map_err(|error| {
             let (line, message) = describe_syntax_error(document, &error);
             let line_in_file = document.line + line - 1;
             self.finding(line_in_file, document.index, None, "", format!("not YAML: {message}"))

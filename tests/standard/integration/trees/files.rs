@@ -37,6 +37,75 @@ fn broken_manifest_of_a_gateway_kind_is_an_error_unless_suppressed() {
 }
 
 #[test]
+fn manifest_that_cannot_be_parsed_is_an_error_at_its_line() {
+    let json = r#"{"apiVersion":"gateway.networking.k8s.io/v1","kind":"HTTPRoute","metadata":{"name":"shop"}}"#;
+    let deployment = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: cart}\n";
+    for (name, text, said) in [
+        ("a.json", format!("// exported\n{json}"), "a.json:1"),
+        ("a.json", format!("/* on: Monday\n*/ {json}"), "JSON has no comments"),
+        ("a.json", format!("{json}\n// exported\n"), "a.json:2"),
+        ("a.json", format!("Output:\n{json}"), "a.json:"),
+        ("a.json", format!("```json\n{json}\n```\n"), "code fence"),
+        ("a.json", format!("[{json}]"), "expected a Kubernetes object"),
+        (
+            "a.json",
+            format!(r#"{{"apiVersion": "v1", "items": [{json}"#),
+            "a.json:",
+        ),
+        ("a.json", json.replace('"', "\u{201c}"), "a.json:1"),
+        ("a.yaml", format!("+{}", ROUTE.replace('\n', "\n+")), "a.yaml:"),
+        ("a.yaml", format!("{deployment}{ROUTE}"), "`---` is missing"),
+        ("a.yaml", deployment.replace('}', ""), "a.yaml:"),
+        (
+            "a.yaml",
+            "apiVersion: v1\nkind: Secret\nmetadata: [\n".to_owned(),
+            "a.yaml:",
+        ),
+        ("a.yaml", SERVICE.replace("Service", "SERVICE"), "did you mean Service"),
+    ] {
+        let repository = Repository::with_gateway(&[(name, &text)]);
+        repository
+            .analyze()
+            .is(Exit::BadInput, &["error EGX-9102", said])
+            .lacks("not deployed");
+        repository.run("status -A -f TREE").is(Exit::BadInput, &[name]);
+    }
+}
+
+#[test]
+fn broken_file_that_is_no_manifest_or_is_not_deployed_fails_nothing() {
+    let deployment = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: ";
+    Repository::with_gateway(&[
+        ("shop.yaml", &joined(&[ROUTE, SERVICE])),
+        (
+            "tsconfig.json",
+            "// strict\n{\"compilerOptions\": {\"strict\": true,},}",
+        ),
+        ("renovate.json", "// rules\n{\"rules\": [{\"kind\": \"HTTPRoute\"}],}"),
+        (
+            "values.yaml",
+            "route:\n  apiVersion: gateway.networking.k8s.io/v1\n  kind: HTTPRoute\n  hosts: [\n",
+        ),
+        (
+            "template.yaml",
+            &format!("{deployment}\"{{{{ .name | default \"a\" }}}}\"\n"),
+        ),
+        ("examples/short.yaml", &format!("{deployment}[\n")),
+    ])
+    .analyze()
+    .is(Exit::Success, &["no findings"]);
+}
+
+#[test]
+fn extension_in_any_case_is_read() {
+    for name in ["shop.YAML", "shop.Yml"] {
+        Repository::with_gateway(&[(name, &joined(&[&wrong_port(), SERVICE]))])
+            .analyze()
+            .is(Exit::Problem, &["EGX-2201", &format!("{name}:12")]);
+    }
+}
+
+#[test]
 fn ignored_and_excluded_files_are_not_read() {
     let other = |name| {
         wrong_port()

@@ -13,7 +13,7 @@ use super::paths;
 use super::template::{UNKNOWN_PARAMETER, has_placeholder, is_empty, is_unknown};
 use crate::content::{Chart, Release, merge_values};
 use crate::document::{Document, field_or_null, first_non_empty, unused_fields};
-use crate::files::{Files, Unreadable};
+use crate::files::{Files, Unreadable, has_exact_extension};
 use crate::gitops::source::{HAS_UNKNOWN_NAMESPACE, Repository, Source, Target, Unfollowed, last_step};
 
 /// The destination of an Application whose cluster is unknown. Its objects belong to every cluster.
@@ -433,9 +433,10 @@ fn plain_directory_target(reading: &mut Reading, path: PathBuf, files: &Files) -
     };
 
     let mut resources = files.manifests_below(&path);
+    resources.retain(|file| has_exact_extension(file, &["yaml", "yml", "json"]));
     resources.retain(|file| is_selected(file) && !Files::is_kustomization(file) && !is_skipped(file));
 
-    let is_jsonnet = |file: &PathBuf| file.extension().is_some_and(|extension| extension == "jsonnet");
+    let is_jsonnet = |file: &PathBuf| has_exact_extension(file, &["jsonnet"]);
     if files
         .below(&path)
         .iter()

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use super::fields::{KUSTOMIZATION_FIELDS, unused_field_reasons};
 use super::place::Place;
 use crate::document::{Document, field_or_null};
-use crate::files::{Files, Unreadable};
+use crate::files::{Files, Unreadable, has_exact_extension};
 use crate::gitops::flux_sources::catalog::{is_patch, source_reference};
 use crate::gitops::source::{Repository, Source, Target, Unfollowed};
 
@@ -126,7 +126,8 @@ fn resources_below(place: &Place, repository: &Repository<'_>) -> Vec<PathBuf> {
 
     let mut resources = BTreeSet::new();
     for path in files.manifests_with_hidden_below(directory) {
-        if path.extension().is_some_and(|extension| extension == "json") || place.is_ignored(&path, repository) {
+        let is_read = has_exact_extension(&path, &["yaml", "yml"]) || Files::is_kustomization(&path);
+        if !is_read || place.is_ignored(&path, repository) {
             continue;
         }
         let ancestors = path.ancestors().skip(1);

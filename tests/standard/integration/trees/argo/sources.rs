@@ -53,6 +53,17 @@ fn assert_only_warns(output: &Output, reason: &str) {
 }
 
 #[test]
+fn file_with_an_uppercase_extension_is_not_deployed_by_argo_cd() {
+    let app = joined(&[ROUTE, SERVICE]);
+    let other = wrong_port().replace("name: shop,", "name: other,");
+    let files = [("shop/app.yaml", app.as_str()), ("shop/route.YAML", &other)];
+    deployed_by(&shop("path: shop"), &files)
+        .analyze()
+        .is(Exit::Success, &["route.YAML: not deployed"])
+        .lacks("EGX-2201");
+}
+
+#[test]
 fn parameters_get_the_types_and_build_variables_that_argo_cd_gives_them() {
     let parameters = "[{name: off, value: 'false', forceString: false}, {name: text, value: 'false', forceString: true}, \
         {name: gone, value: 'null'}, {name: list, value: '{a,b}'}, {name: comma, value: 'c,d'}, \

@@ -251,6 +251,7 @@ fn generated_tree(rng: &mut SeededRng, mistake: Option<&str>) -> Repository {
         ".d.yaml",
         "e.json",
         "f.txt",
+        "i.YAML",
         "old/g.yaml",
         "base/h.yaml",
     ];
