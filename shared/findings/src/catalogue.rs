@@ -454,6 +454,10 @@ catalogue! {
          header, query parameter or cookie, and so outranks it. Argo Rollouts' header routes are such copies of a rule.",
         "Attach the policy to the whole Route, and give public paths their own Route. If the open rule is meant to be public, \
          attach a SecurityPolicy with `authorization: {defaultAction: Allow}` to it.";
+    SETTING_LEFT_OUT = 2245, Error, "A rule serves without an invalid setting",
+        Envoy, Lasting, Mistake, of Object, rests on [], means [],
+        "The setting protects nothing, so the agent ignores it. `explain` reports a warning, and `analyze` an error.",
+        "Correct or remove the field that the finding names.";
     CERTIFICATE_NOT_OPTIONAL = 2262, Warning, "An optional client certificate is required",
         Envoy, Lasting, Mistake, of Object, rests on [], means [],
         "With `subjectAltNames`, `certificateHashes` or `spkiHashes`, Envoy rejects clients without a certificate, even in mode \

@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use gateway_api::backend_traffic_policy::response_override::ResponseOverrideSource;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_findings::catalogue::{
-    LISTENER_WARMING, NO_HEALTHY_ENDPOINT, NOT_RECOVERED, RULE_NOT_USED, USELESS_REDIRECT,
-};
+use gateway_findings::catalogue::{LISTENER_WARMING, NO_HEALTHY_ENDPOINT, NOT_RECOVERED, USELESS_REDIRECT};
 use gateway_findings::columns::RequestEffect;
 use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::query::ExplainKind;
@@ -41,13 +39,6 @@ fn is_overruled(problem: &Problem, trace: &Trace) -> bool {
         && trace.backends.iter().all(|backend| backend.panic_mode)
 }
 
-/// Whether `problem` is about the backends of mirrors, which decide no response.
-fn breaks_only_mirrors(problem: &Problem) -> bool {
-    !problem.breaks.is_empty()
-        && problem.code != RULE_NOT_USED
-        && problem.breaks.iter().all(|path| path.contains(".requestMirror."))
-}
-
 /// The Gateway of `trace`, and the IR name of its listener.
 fn listener(trace: &Trace) -> Option<(ObjectKey, String)> {
     let gateway = trace.gateway.as_ref()?.object_key();
@@ -73,9 +64,7 @@ pub(crate) fn rule_results(context: &ExplainContext<'_>, trace: &Trace) -> Optio
             .problems
             .retain(|problem| is_of_rule(problem, object, index) && !is_overruled(problem, trace));
         for problem in &mut layer.problems {
-            if problem.is_error() && breaks_only_mirrors(problem) {
-                problem.severity = Severity::Warning;
-            }
+            problem.severity = problem.traffic_severity();
         }
     }
     Some(layers)

@@ -93,7 +93,13 @@ impl FleetInputs {
         merged: &mut Admission,
         (key, other): (&InputKey, Admission),
     ) {
-        let Admission { fragment, claim, cost } = other;
+        let Admission {
+            fragment,
+            tolerated_faults,
+            claim,
+            cost,
+        } = other;
+        merged.tolerated_faults.extend(tolerated_faults);
         let has_key = |parent: &ParentReference| self.of_parent(view, parent, id).as_ref() == Some(key);
         for (kept, parent) in merged.fragment.parents.iter_mut().zip(fragment.parents) {
             if has_key(&parent.parent) {

@@ -22,7 +22,7 @@ use super::budget::cost::Cost;
 use super::budget::large_policies::LargePolicies;
 use super::budget::limits::Limits;
 use super::budget::sums::{Claim, NamespaceSums, Usage};
-use super::decision::{ParentOutcome, RouteFragment, RouteKind};
+use super::decision::{ParentOutcome, RouteFault, RouteFragment, RouteKind};
 use super::engine::assembly::{Assembly, ListenerSummary, RouteId};
 use super::engine::changes::Changes;
 use super::engine::dependency::{self, Fingerprint};
@@ -39,6 +39,7 @@ use super::listeners::grpc;
 use super::policies::attachment::applied::InheritedPolicy;
 use super::policies::client_traffic::default_host;
 use super::policies::security::geo_ip;
+use super::routes::rules::route_fault::{RuleEffect, RuleFault};
 use super::secrets::certificate_cache::CertificateCache;
 
 /// The result of translating all objects. Cloning is cheap.
@@ -147,6 +148,17 @@ impl Translation {
     pub(crate) fn gateway_contexts(&self) -> impl Iterator<Item = &Arc<GatewayContext>> {
         self.fleets.values().flat_map(|fleet| &fleet.gateways)
     }
+}
+
+/// What `fault` of `route` does to requests, as stated where it was found.
+pub fn effect_of(translation: &Translation, route: &RouteFragment, fault: &RouteFault) -> RuleEffect {
+    let id = RouteId {
+        kind: route.kind,
+        key: route.key.clone(),
+    };
+    let mut tolerated = translation.policies.tolerated_faults.get(&id).into_iter().flatten();
+    let stated = tolerated.find(|tolerated| tolerated.fault == *fault);
+    stated.map_or(RuleEffect::Fails, |stated| stated.effect)
 }
 
 /// The state kept between translations, for one [`Config`].
@@ -302,6 +314,16 @@ impl TranslationCache {
             .put_with_dependencies(id, fragment, &reads.lookups, &reads.dependencies);
     }
 
+    /// Replaces the faults of a route that fail no request.
+    fn store_tolerated_faults(&mut self, id: &RouteId, faults: Vec<RuleFault>) {
+        let by_route = &mut self.last.policies.tolerated_faults;
+        if !faults.is_empty() {
+            by_route.insert(id.clone(), faults);
+        } else if by_route.contains_key(id) {
+            by_route.remove(id);
+        }
+    }
+
     /// Forgets a deleted route, and adds the affected listeners to `touched`.
     fn remove_route(&mut self, id: &RouteId, touched: &mut FxHashSet<Arc<str>>) {
         let Some(old) = self.routes.get(id) else {
@@ -311,6 +333,7 @@ impl TranslationCache {
         self.last.policies.remove_route(id, old);
         self.last.routes.remove(id);
         self.routes.remove(id);
+        self.store_tolerated_faults(id, Vec::new());
     }
 }
 
@@ -477,6 +500,7 @@ fn update_routes(
             return Claim::default();
         };
         cache.store_route(id.clone(), admission.fragment, &reads, touched);
+        cache.store_tolerated_faults(id, admission.tolerated_faults);
         admission.claim
     });
     cache.sums = sums;

@@ -16,6 +16,7 @@ use crate::report::{Fact, Finding, REFERS_TO, ReportedObject, Severity};
 
 /// One occurrence of an entry of the catalogue. Its `cause` is only compared as a whole, to find repetitions.
 #[derive(Clone, Debug, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Problem {
     /// Its entry.
     pub code: FindingType,
@@ -45,6 +46,8 @@ pub struct Problem {
     pub lacks_grant: bool,
     /// Whether it is an error that is normal, because an object was just created.
     pub is_starting: bool,
+    /// Whether requests are served in spite of it. An error then breaks no layer, and its finding is a warning.
+    pub is_tolerated: bool,
     /// Why it may be untrue, worded to follow "because".
     pub doubt: Option<String>,
     /// What is wrong, in one sentence.
@@ -120,6 +123,7 @@ impl FindingType {
             lookups: Vec::new(),
             lacks_grant: false,
             is_starting: false,
+            is_tolerated: false,
             doubt: None,
             cause: cause.into(),
             since: None,
@@ -216,6 +220,20 @@ impl Problem {
         self.severity == Severity::Error
     }
 
+    /// Its severity for the object's traffic.
+    pub fn traffic_severity(&self) -> Severity {
+        if self.is_tolerated && self.is_error() {
+            Severity::Warning
+        } else {
+            self.severity
+        }
+    }
+
+    /// Whether it is an error that fails traffic.
+    pub fn breaks_layer(&self) -> bool {
+        self.traffic_severity() == Severity::Error
+    }
+
     /// Takes it out of the verdict, unless it keeps an object from being served.
     pub fn acknowledge(&mut self) {
         if self.columns().can_be_acknowledged(self.severity) {
@@ -236,10 +254,11 @@ impl Problem {
 impl From<Problem> for Finding {
     fn from(problem: Problem) -> Self {
         let refers_to = problem.visible_referent().cloned().map(Referent::into_object);
+        let severity = problem.traffic_severity();
         let Problem {
             code,
             reason: _,
-            severity,
+            severity: _,
             acknowledged,
             object,
             path,
@@ -251,6 +270,7 @@ impl From<Problem> for Finding {
             lookups: _,
             lacks_grant: _,
             is_starting: _,
+            is_tolerated: _,
             doubt,
             cause,
             since,

@@ -130,6 +130,8 @@ fn all_problems(context: &ExplainContext<'_>) -> Vec<Problem> {
             if problem.acknowledged.unwrap_or(problem.severity) == Severity::Info || problem.code == FOREIGN_CLASS {
                 continue;
             }
+            // A preview judges the manifests, so a mistake is an error even if its Route serves.
+            problem.is_tolerated = false;
             add_whom_to_ask(context, &subject, &mut problem);
             // The findings of objects that the caller may not get are removed, but this one is also about their Route.
             if kind.route().is_some() && has_other_owner(context, &subject, &problem.object) {

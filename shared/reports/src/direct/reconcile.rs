@@ -287,7 +287,7 @@ impl<'f> LayerReconciler<'f> {
             Verdict::Yes => !relies_on_statuses || incomplete.is_none(),
             Verdict::Unknown | Verdict::NotReached => !relies_on_statuses,
         };
-        let without_problems = if let Some(worst) = problems.iter().find(|problem| problem.is_error()) {
+        let without_problems = if let Some(worst) = problems.iter().find(|problem| problem.breaks_layer()) {
             self.hide_placeholder_details(&mut layer);
             LayerResult {
                 evidence: layer.evidence,
@@ -341,7 +341,7 @@ impl<'f> LayerReconciler<'f> {
 
         // Unless we are certain of an error, the object's status decides a layer that we can't judge.
         if let Some(why) = undecidable
-            && !compared.confirmed.iter().any(Problem::is_error)
+            && !compared.confirmed.iter().any(Problem::breaks_layer)
         {
             compared
                 .from_statuses

@@ -46,8 +46,8 @@ pub fn apply(context: &ExplainContext<'_>, subject: &ReportedObject, mut layers:
         if let Some(gap) = gap
             && layer.verdict == Verdict::No
         {
-            layer.problems.sort_by_key(|problem| problem.severity);
-            match layer.problems.iter().find(|problem| problem.is_error()) {
+            layer.problems.sort_by_key(Problem::traffic_severity);
+            match layer.problems.iter().find(|problem| problem.breaks_layer()) {
                 Some(error) => layer.summary.clone_from(&error.cause),
                 None => make_unknown(layer, &gap.why),
             }

@@ -4,7 +4,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue;
 use gateway_findings::fix::proposal::ProposedFix;
 use gateway_findings::problem::{LayerResult, Problem};
-use gateway_findings::report::{Fact, LayerCode, LayerName, ReportedObject, Severity};
+use gateway_findings::report::{Fact, LayerCode, LayerName, ReportedObject};
 use gateway_findings::words::{count, list};
 use gateway_translate::decision::{ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::fleets::fleet::ListenerContext;
@@ -42,9 +42,9 @@ pub(crate) fn layer(context: &ExplainContext<'_>, route: &RouteFragment, parents
         problems.extend(not_permitted(context, route, parent));
     }
     problems.dedup();
-    problems.sort_by_key(|problem| problem.severity);
+    problems.sort_by_key(Problem::traffic_severity);
 
-    let has_error = problems.iter().any(|problem| problem.severity == Severity::Error);
+    let has_error = problems.iter().any(Problem::breaks_layer);
     if !has_error {
         return LayerResult {
             problems,

@@ -17,6 +17,8 @@ use gateway_findings::shell::ShellCommand;
 use gateway_resources::reference_finder::Reference;
 use gateway_translate::decision::{FaultCondition, ParentDecision, RouteFault, RouteFragment};
 use gateway_translate::routes::reason::REF_NOT_PERMITTED;
+use gateway_translate::routes::rules::route_fault::RuleEffect;
+use gateway_translate::translate::effect_of;
 use serde_json::{Value, json};
 
 use super::remedy::{self, GrantSide, create_grant};
@@ -75,9 +77,9 @@ pub(super) fn not_permitted(
         let mut problem = problem
             .fact(REFERS_TO, format!("{kind} {key}, from namespace {namespace}"))
             .fix(create_grant(from, namespace, to, &key));
-        let path = fault.diagnostic.path.to_string();
-        if path.contains(".requestMirror.") || parent.layer4_routes().next().is_some() {
-            problem = weights::with_share(problem, parent, &path);
+        let effect = effect_of(&context.outcome.translation, route, fault);
+        if effect == RuleEffect::DropsMirror || parent.layer4_routes().next().is_some() {
+            problem = weights::with_share(problem, parent, &fault.diagnostic.path.to_string(), effect);
         }
         if !problems.contains(&problem) {
             problems.push(problem);
@@ -97,7 +99,11 @@ pub(super) fn first_not_permitted(
     parent: &ParentDecision,
 ) -> Option<String> {
     let manifest = context.route_manifest(route.kind, &route.key);
-    let mut faults = parent.faults.iter().filter(|fault| is_not_permitted(fault));
+    let fails = |fault: &RouteFault| effect_of(&context.outcome.translation, route, fault) == RuleEffect::Fails;
+    let mut faults = parent
+        .faults
+        .iter()
+        .filter(|fault| is_not_permitted(fault) && fails(fault));
     let target = faults.find_map(|fault| faulty_reference(&manifest, route, fault))?;
     Some(format!("{} {}", target.kind, target.key))
 }
@@ -108,9 +114,14 @@ pub(crate) fn others(context: &ExplainContext<'_>, route: &RouteFragment, parent
     let manifest = LazyCell::new(|| context.route_manifest(route.kind, &route.key));
     let mut problems = Vec::new();
     for fault in parent.faults.iter().filter(|fault| !is_not_permitted(fault)) {
-        let reference = faulty_reference(&manifest, route, fault);
-        let problem = problem_with_fixes(context, route, fault, reference.as_ref());
-        let problem = weights::with_share(problem, parent, &fault.diagnostic.path.to_string());
+        let effect = effect_of(&context.outcome.translation, route, fault);
+        let problem = if effect == RuleEffect::LeavesOutSetting {
+            fault_problem(context, route, fault, catalogue::SETTING_LEFT_OUT).fix(catalogue::SETTING_LEFT_OUT.fix)
+        } else {
+            let reference = faulty_reference(&manifest, route, fault);
+            let problem = problem_with_fixes(context, route, fault, reference.as_ref());
+            weights::with_share(problem, parent, &fault.diagnostic.path.to_string(), effect)
+        };
         if !problems.contains(&problem) {
             problems.push(problem);
         }
@@ -168,6 +179,7 @@ fn fault_problem(
         .problem(subject, message.clone())
         .for_fault(&fault.diagnostic);
     problem.breaks.push(fault.diagnostic.path.to_string());
+    problem.is_tolerated = effect_of(&context.outcome.translation, route, fault) != RuleEffect::Fails;
     if path.is_root() {
         problem
     } else {
@@ -263,7 +275,7 @@ fn reference_fixes(
             vec![format!("check why no pod of {kind} {key} is ready: {list_endpoints}").into()]
         }
         _ if definition == catalogue::NO_SUCH_BACKEND || definition == catalogue::FILTER_NOT_RESOLVED => {
-            missing_target_fixes(context, route, reference)
+            missing_target_fixes(context, route, fault, reference)
         }
         _ => Vec::new(),
     }
@@ -303,10 +315,15 @@ fn refer_to_service_fix(
 fn missing_target_fixes(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
+    fault: &RouteFault,
     missing: &FaultyReference,
 ) -> Vec<ProposedFix> {
     let FaultyReference { kind, key, path, .. } = missing;
-    let mut fixes = match mirrored_backend(context, route, missing) {
+    let mirrored = match effect_of(&context.outcome.translation, route, fault) {
+        RuleEffect::DropsMirror => mirrored_backend(context, route, missing),
+        RuleEffect::Fails | RuleEffect::LeavesOutSetting => None,
+    };
+    let mut fixes = match mirrored {
         Some(name) => {
             let subject = context.subject(route.kind.kind(), &route.key);
             let fix = ProposedFix::set(&subject, &format!("{path}.name"), name.as_str()).by_hand();
@@ -361,9 +378,6 @@ fn backend_refs_to(context: &ExplainContext<'_>, route: &RouteFragment, target: 
 /// For a mirror to a missing object: the only similar name, if that is the rule's first backend. Mirroring to that
 /// backend exposes nothing, since it gets the requests anyway.
 fn mirrored_backend(context: &ExplainContext<'_>, route: &RouteFragment, mirror: &FaultyReference) -> Option<String> {
-    if !mirror.path.contains(".requestMirror.") {
-        return None;
-    }
     let (rule_path, _) = mirror.path.split_once(".filters[")?;
     let similar = context.similar_names(&mirror.kind, &mirror.key);
     let [only] = similar.names.as_slice() else { return None };

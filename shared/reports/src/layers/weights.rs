@@ -9,6 +9,7 @@ use gateway_findings::report::Severity;
 use gateway_findings::{catalogue, fix};
 use gateway_ir::destination::RouteDestination;
 use gateway_translate::decision::{ParentDecision, RouteFragment, RouteKind};
+use gateway_translate::routes::rules::route_fault::RuleEffect;
 
 use crate::facts::ExplainContext;
 use crate::facts::items_at;
@@ -31,12 +32,12 @@ enum UnusableShare {
 
 /// `problem`, which is about the reference at `path`, with what becomes of that backend's traffic under `parent`. A
 /// backend that only lacks endpoints is a warning if no request fails because of it.
-pub(super) fn with_share(problem: Problem, parent: &ParentDecision, path: &str) -> Problem {
+pub(super) fn with_share(problem: Problem, parent: &ParentDecision, path: &str, effect: RuleEffect) -> Problem {
     let Some((rule, field)) = split_item(path, "spec.rules") else {
         return problem;
     };
     let lacks_endpoints = problem.code == catalogue::NO_READY_ENDPOINTS;
-    let (severity, effect) = match unusable_share(parent, rule, field) {
+    let (severity, effect) = match unusable_share(parent, rule, field, effect) {
         Some(UnusableShare::Fails { weight, total, status }) => {
             let share = percentage(weight, total);
             let effect = format!("{share} of the requests to spec.rules[{rule}] get {status}");
@@ -79,7 +80,7 @@ fn percentage(weight: u64, total: u64) -> String {
 }
 
 /// The share of the reference at `field` of a rule; `None` if the whole rule fails, or the field is no backend.
-fn unusable_share(parent: &ParentDecision, rule: usize, field: &str) -> Option<UnusableShare> {
+fn unusable_share(parent: &ParentDecision, rule: usize, field: &str, effect: RuleEffect) -> Option<UnusableShare> {
     let mut layer4 = parent.layer4_routes().filter_map(|(_, route)| route.destination());
     if let Some(destination) = layer4.find(|destination| total_weight(destination) > 0) {
         return Some(match destination.backend_weights().unavailable() {
@@ -92,8 +93,7 @@ fn unusable_share(parent: &ParentDecision, rule: usize, field: &str) -> Option<U
     }
 
     let route = routes_of(parent, rule).find(|route| route.direct_response.is_none())?;
-    // Any other fault of its filters makes the whole rule fail.
-    if field.starts_with(".filters[") {
+    if effect == RuleEffect::DropsMirror {
         return Some(UnusableShare::NotMirrored);
     }
     let (index, _) = split_item(field, ".backendRefs")?;

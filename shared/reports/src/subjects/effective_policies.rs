@@ -13,10 +13,11 @@ use gateway_translate::decision::{ListenerDecision, ParentDecision, ParentOutcom
 use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::fleets::fleet::{Fleet, GatewayContext, ListenerContext};
 use gateway_translate::parent::Parent;
-use gateway_translate::policies::attachment::applied::KINDS;
+use gateway_translate::policies::attachment::applied::{KINDS, left_out_settings};
 use gateway_translate::policies::attachment::apply::merge;
 use gateway_translate::policies::attachment::decision::PolicyDecision;
 use gateway_translate::policies::attachment::spec::INVALID;
+use gateway_translate::policies::left_out::{LeftOutField, applied_spec, left_out_fields};
 use serde_json::Value;
 
 use crate::facts::ExplainContext;
@@ -31,6 +32,7 @@ struct AppliedPolicy<'t> {
     policy: &'t RawId,
     merged_with: Option<&'t RawId>,
     overrides: BTreeSet<&'t RawId>,
+    left_out: Vec<LeftOutField<'t>>,
 }
 
 /// The places at which each policy applies, such as `listener https`.
@@ -209,16 +211,22 @@ pub(crate) fn ids_covering_listener(
 fn listener_policies<'t>(
     context: &ExplainContext<'t>,
     gateway: &GatewayContext,
-    listener: &ListenerContext,
+    listener: &'t ListenerContext,
 ) -> Vec<AppliedPolicy<'t>> {
     let mut applied = Vec::new();
     for kind in KINDS.into_iter().chain([RawKind::ClientTrafficPolicy]) {
         let attached = attached_policies(context, gateway, listener, kind);
         if let Some(&closest) = attached.first() {
+            let inherited = listener
+                .above
+                .iter()
+                .filter(|inherited| inherited.policy.id == *closest);
+            let left_out = inherited.flat_map(|inherited| left_out_fields(left_out_settings(&inherited.applied)));
             applied.push(AppliedPolicy {
                 policy: closest,
                 merged_with: None,
                 overrides: attached.into_iter().filter(|other| *other != closest).collect(),
+                left_out: left_out.collect(),
             });
         }
     }
@@ -349,6 +357,7 @@ fn rule_policies<'t>(
                 policy: &applied.policy,
                 merged_with: applied.merged_with.as_ref(),
                 overrides,
+                left_out: left_out_fields(left_out_settings(applied)).collect(),
             };
             found.push((entry, format!("{rules} at {place}")));
         }
@@ -399,6 +408,7 @@ const fn unmerged(policy: &RawId) -> AppliedPolicy<'_> {
         policy,
         merged_with: None,
         overrides: BTreeSet::new(),
+        left_out: Vec::new(),
     }
 }
 
@@ -431,6 +441,7 @@ fn effective_policy(
         policy,
         merged_with,
         overrides,
+        left_out: _,
     } = applied;
     EffectivePolicy {
         policy: subject(policy),
@@ -441,7 +452,7 @@ fn effective_policy(
     }
 }
 
-/// The merged and redacted settings of a policy; `None` if the caller may not read one of the merged policies.
+/// The merged and redacted settings that a policy applies; `None` if the caller may not read one of the merged policies.
 fn effective_settings(
     context: &ExplainContext<'_>,
     applied: &AppliedPolicy<'_>,
@@ -449,13 +460,13 @@ fn effective_settings(
 ) -> Option<Value> {
     let readable_spec = |id: &RawId| {
         let policy = context.outcome.resources.raw_objects().with_id(id)?;
-        may_read(id).then_some(&policy.spec)
+        may_read(id).then(|| applied_spec(policy, applied.left_out.iter().copied()))
     };
     let spec = readable_spec(applied.policy)?;
     let mut settings = match applied.merged_with {
         // A merge that fails is reported as a fault of the policy.
-        Some(parent) => merge(readable_spec(parent)?, spec).ok()?,
-        None => spec.clone(),
+        Some(parent) => merge(readable_spec(parent)?.as_ref(), &spec).ok()?,
+        None => spec.into_owned(),
     };
 
     if let Value::Object(fields) = &mut settings {

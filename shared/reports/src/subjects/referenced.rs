@@ -11,7 +11,7 @@ use gateway_evidence::certificate::in_pem;
 use gateway_findings::catalogue::BACKEND_INVALID;
 use gateway_findings::problem::{LayerResult, Problem};
 use gateway_findings::query::ExplainKind;
-use gateway_findings::report::{LayerName, ReportedObject, Severity};
+use gateway_findings::report::{LayerName, ReportedObject};
 use gateway_findings::words::{age, count, list};
 use gateway_resources::reference_finder::Reference;
 use gateway_translate::decision::ParentDecision;
@@ -151,7 +151,7 @@ fn configuration_layers(
 
 /// The IR layer with `problems`. It has `summary` unless one of them is an error.
 fn ir_layer(summary: String, problems: Vec<Problem>) -> LayerResult {
-    match problems.iter().find(|problem| problem.severity == Severity::Error) {
+    match problems.iter().find(|problem| problem.breaks_layer()) {
         Some(error) => LayerResult::no(LayerName::Ir, error.cause.clone(), problems),
         None => LayerResult {
             problems,

@@ -1,7 +1,7 @@
 //! A Route, layer by layer.
 
 use gateway_findings::problem::LayerResult;
-use gateway_findings::report::{LayerName, ReportedObject, Severity, Verdict};
+use gateway_findings::report::{LayerName, ReportedObject, Verdict};
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 
 use crate::direct::reconcile;
@@ -68,7 +68,7 @@ fn unattached_ir_layer(
             problems.extend(reference_fault::others(context, route, parent));
         }
     }
-    match problems.iter().find(|problem| problem.severity == Severity::Error) {
+    match problems.iter().find(|problem| problem.breaks_layer()) {
         Some(error) => LayerResult::no(LayerName::Ir, error.cause.clone(), problems),
         None => LayerResult::unknown(LayerName::Ir, "no listener accepts it, so it wasn't translated"),
     }

@@ -241,7 +241,7 @@ fn narrowed(layer: &LayerResult, is_relevant: impl Fn(&Problem) -> bool) -> Laye
         .filter(|problem| is_relevant(problem))
         .cloned()
         .collect();
-    match problems.iter().find(|problem| problem.severity == Severity::Error) {
+    match problems.iter().find(|problem| problem.breaks_layer()) {
         Some(worst) => LayerResult::no(layer.name, worst.cause.clone(), problems),
         // The errors belong to others, so this part passes. A layer that is broken without any problem stays broken.
         None if layer.verdict == Verdict::No && !layer.problems.is_empty() => LayerResult {

@@ -17,7 +17,7 @@ use gateway_ir::metadata::ResourceMetadata;
 use gateway_ir::route::http::HttpRoute;
 use gateway_translate::decision::{ListenerDecision, ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::policies::attachment::applied::left_out_settings;
-use gateway_translate::policies::left_out::{LeftOut, applied_spec};
+use gateway_translate::policies::left_out::{LeftOutField, applied_spec, left_out_fields};
 use serde_json::{Value, json};
 
 use crate::facts::{ExplainContext, value_at};
@@ -340,9 +340,9 @@ impl<'f> ServedRule<'f> {
     }
 
     /// The invalid settings of policies that the rule is served without.
-    fn left_out(&self) -> impl Iterator<Item = &LeftOut> {
+    fn left_out(&self) -> impl Iterator<Item = LeftOutField<'_>> {
         let policies = self.listener.policies.get(self.index).into_iter().flatten();
-        policies.flat_map(|applied| left_out_settings(applied))
+        policies.flat_map(|applied| left_out_fields(left_out_settings(applied)))
     }
 
     /// The fix that sets a field of the rule's BackendTrafficPolicy, and creates the policy if there is none.

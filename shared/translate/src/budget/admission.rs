@@ -16,6 +16,7 @@ use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::GatewayContext;
 use crate::parent::{Parent, ParentKind};
 use crate::routes::http::request_route;
+use crate::routes::rules::route_fault::RuleFault;
 use crate::routes::tcp::tcp_route;
 use crate::routes::tls::tls_route;
 use crate::routes::udp::udp_route;
@@ -23,6 +24,8 @@ use crate::routes::udp::udp_route;
 /// A translated Route.
 pub(crate) struct Admission {
     pub(crate) fragment: RouteFragment,
+    /// Those of its faults that fail no request.
+    pub(crate) tolerated_faults: Vec<RuleFault>,
     pub(crate) claim: Claim,
     /// The cost of what is served: the Route, or its stand-in.
     pub(crate) cost: Cost,
@@ -85,6 +88,7 @@ pub(crate) fn admit(
 ) -> Option<Admission> {
     let (_, limits) = age_and_limits(view, resources, id)?;
     let (mut fragment, meter) = metered(view, resources, id, Meter::new(limits, Some(room.served)))?;
+    let tolerated_faults = view.take_tolerated_faults();
     let cost = meter.total();
 
     let mut claim = Claim::default();
@@ -97,7 +101,12 @@ pub(crate) fn admit(
     } else if let Err(quantity) = claim.request(usage, room) {
         (LimitScope::Namespace, quantity)
     } else {
-        return Some(Admission { fragment, claim, cost });
+        return Some(Admission {
+            fragment,
+            tolerated_faults,
+            claim,
+            cost,
+        });
     };
 
     // The decisions must not depend on how many parents had room.
@@ -122,7 +131,12 @@ pub(crate) fn admit(
         RouteKind::Grpc => stand_in::close_requests(view, resources.grpc_routes().get(&id.key)?, &mut fragment, budget),
         RouteKind::Tls | RouteKind::Tcp | RouteKind::Udp => stand_in::close_connections(&mut fragment),
     };
-    Some(Admission { fragment, claim, cost })
+    Some(Admission {
+        fragment,
+        tolerated_faults,
+        claim,
+        cost,
+    })
 }
 
 /// Translates a Route with `meter`. The fragment must not be served unless the meter is within its limits.

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{RawId, RawKind};
-use imbl::OrdSet;
+use imbl::{OrdMap, OrdSet};
 
 use super::assembly::RouteId;
 use crate::decision::{ParentOutcome, RouteFragment, RouteKind};
 use crate::parent::Parent;
 use crate::policies::attachment::decision::{PolicyDecision, decisions_for};
+use crate::routes::rules::route_fault::RuleFault;
 
 /// A fleet or route whose translation makes decisions about policies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +29,8 @@ pub struct PolicyIndex {
     faulty_routes: OrdSet<RouteId>,
     /// The routes that have their own policy of a kind, under each of their parents and those parents' Gateways.
     routes_by_parent: OrdSet<(RawKind, Parent, RouteId)>,
+    /// The faults of each route that fail no request. No other part of a translation can take a field.
+    pub(crate) tolerated_faults: OrdMap<RouteId, Vec<RuleFault>>,
 }
 
 impl PolicyIndex {

@@ -43,6 +43,7 @@ use crate::fleets::fleet::GatewayContext;
 use crate::parent::Parent;
 use crate::policies::attachment::applied::AppliedPolicy;
 use crate::policies::attachment::decision::PolicyDecision;
+use crate::routes::rules::route_fault::RuleFault;
 use crate::secrets::certificate_cache::CertificateCache;
 use crate::secrets::certificates::{CertificateError, ServingCertificate};
 
@@ -86,6 +87,7 @@ pub struct TrackedResources<'a> {
     certificates: RefCell<Option<CertificateCache>>,
     expires_at: Cell<Option<i64>>,
     decisions: RefCell<BTreeMap<RawId, Vec<PolicyDecision>>>,
+    tolerated_faults: RefCell<Vec<RuleFault>>,
     meter: RefCell<Meter>,
     large_policies: RefCell<LargePolicies>,
     /// How many more bytes of Secrets and ConfigMaps may be read; `None` if that is unlimited.
@@ -106,6 +108,7 @@ impl<'a> TrackedResources<'a> {
             certificates: RefCell::new(None),
             expires_at: Cell::new(None),
             decisions: RefCell::new(BTreeMap::new()),
+            tolerated_faults: RefCell::new(Vec::new()),
             meter: RefCell::new(Meter::unlimited()),
             large_policies: RefCell::new(LargePolicies::new()),
             data_left: Cell::new(None),
@@ -215,6 +218,15 @@ impl<'a> TrackedResources<'a> {
     /// Takes the recorded policy decisions, in policy order.
     pub(crate) fn take_decisions(&self) -> Vec<PolicyDecision> {
         self.decisions.take().into_values().flatten().collect()
+    }
+
+    /// Records a fault of the route being translated that fails no request.
+    pub(crate) fn record_tolerated_fault(&self, fault: RuleFault) {
+        self.tolerated_faults.borrow_mut().push(fault);
+    }
+
+    pub(crate) fn take_tolerated_faults(&self) -> Vec<RuleFault> {
+        self.tolerated_faults.take()
     }
 
     /// The cost of the route being translated. Use it within one statement.

@@ -40,10 +40,23 @@ impl LeftOut {
     }
 }
 
-/// The `spec` of `policy` without those of its settings that are in `left_out`.
-pub fn applied_spec<'p, 'l>(policy: &'p RawObject, left_out: impl IntoIterator<Item = &'l LeftOut>) -> Cow<'p, Value> {
-    let own = left_out.into_iter().filter(|left_out| left_out.policy == policy.id);
-    let settings: BTreeSet<&FieldPath> = own.flat_map(|left_out| &left_out.settings).collect();
+/// A left-out field below `spec`, and the policy that has it.
+pub type LeftOutField<'l> = (&'l RawId, &'l FieldPath);
+
+/// The fields that these faults leave out.
+pub fn left_out_fields(faults: &[LeftOut]) -> impl Iterator<Item = LeftOutField<'_>> {
+    faults
+        .iter()
+        .flat_map(|fault| fault.settings.iter().map(move |setting| (&fault.policy, setting)))
+}
+
+/// The `spec` of `policy` without those of its fields that are in `left_out`.
+pub fn applied_spec<'p, 'l>(
+    policy: &'p RawObject,
+    left_out: impl IntoIterator<Item = LeftOutField<'l>>,
+) -> Cow<'p, Value> {
+    let own = left_out.into_iter().filter(|(owner, _)| **owner == policy.id);
+    let settings: BTreeSet<&FieldPath> = own.map(|(_, setting)| setting).collect();
     let mut spec = Cow::Borrowed(&policy.spec);
     if !settings.is_empty() {
         remove_settings(spec.to_mut(), &settings);

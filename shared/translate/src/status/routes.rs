@@ -73,7 +73,11 @@ fn conditions(
     if is_true(&conditions, "Accepted")
         && let Some(faults) = summarize(&parent.faults, FaultCondition::Accepted)
     {
-        let message = format!("Dropped Rule(s) {:?}: {}", parent.dropped_rules, faults.message);
+        let message = if parent.dropped_rules.is_empty() {
+            faults.message
+        } else {
+            format!("Dropped Rule(s) {:?}: {}", parent.dropped_rules, faults.message)
+        };
         conditions.push(true_condition("PartiallyInvalid", &faults.reason, message, generation));
     }
     conditions.push(resolved_refs(parent, generation));

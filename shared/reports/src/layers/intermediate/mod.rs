@@ -69,7 +69,7 @@ pub(crate) fn layer(context: &ExplainContext<'_>, route: &RouteFragment, parents
         .map(|(ir_key, counts)| describe_counts(ir_key, counts))
         .collect();
 
-    let has_error = problems.iter().any(|problem| problem.severity == Severity::Error);
+    let has_error = problems.iter().any(Problem::breaks_layer);
     if !has_error {
         if let Some(pending) = problems.iter().find(|problem| problem.code == catalogue::NOT_ASKED) {
             let layer = LayerResult::unknown(LayerName::Ir, &pending.cause);
@@ -147,14 +147,7 @@ fn route_problems(context: &ExplainContext<'_>, route: &RouteFragment, parents: 
         starting::mark_if_backend_is_new(context, problem);
         acknowledge_scale_to_zero(context, route, problem);
     }
-    // A mirror decides no response.
-    let is_of_mirror = |problem: &Problem| {
-        problem
-            .path
-            .as_ref()
-            .is_some_and(|path| path.contains(".requestMirror."))
-    };
-    problems.sort_by_key(|problem| (problem.severity, is_of_mirror(problem), problem.is_starting));
+    problems.sort_by_key(|problem| (problem.traffic_severity(), problem.is_tolerated, problem.is_starting));
     problems
 }
 
@@ -250,12 +243,19 @@ fn without_ready_endpoints(
             if is_partly_served {
                 problem.severity = Severity::Warning;
             }
+            problem.is_tolerated = is_mirror(parent, destination);
             if !problems.contains(&problem) {
                 problems.push(problem);
             }
         }
     }
     problems
+}
+
+fn is_mirror(parent: &ParentDecision, destination: &RouteDestination) -> bool {
+    let routes = parent.attachments().flat_map(|(_, _, routes)| routes);
+    let mut mirrors = routes.flat_map(|route| &route.mirrors);
+    mirrors.any(|mirror| mirror.destination.name == destination.name)
 }
 
 fn has_ready_endpoint(setting: &DestinationSetting) -> bool {

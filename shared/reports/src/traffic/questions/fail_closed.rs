@@ -74,10 +74,9 @@ fn fault_of(rule: &ServedRule<'_>, ir_key: &str) -> Option<Problem> {
     let parents: Vec<_> = parents_in_fleet(rule.route, ir_key).collect();
     let own_path = format!("spec.rules[{}]", rule.index);
     let is_of_other_rule = |path: &str| path.starts_with("spec.rules[") && !path.starts_with(&own_path);
-    let is_unrelated = |path: &str| is_of_other_rule(path) || path.contains(".requestMirror.");
     let mut faults = intermediate::layer(rule.context, rule.route, &parents)
         .problems
         .into_iter();
     let is_fault = |fault: &Problem| fault.is_error() || fault.acknowledged == Some(Severity::Error);
-    faults.find(|fault| is_fault(fault) && !fault.path.as_deref().is_some_and(is_unrelated))
+    faults.find(|fault| is_fault(fault) && !fault.is_tolerated && !fault.path.as_deref().is_some_and(is_of_other_rule))
 }

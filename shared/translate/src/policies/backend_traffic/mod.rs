@@ -29,7 +29,7 @@ use serde_json::Value;
 
 use self::effect::{BackendTraffic, GrpcCheck};
 use super::cluster_settings::{self, grpc_check_path};
-use super::left_out::{LeftOut, ValidSettings, applied_spec, translate_valid};
+use super::left_out::{LeftOut, ValidSettings, applied_spec, left_out_fields, translate_valid};
 use super::setting_fault::FaultCollector;
 use crate::backends::client_certificate;
 use crate::engine::view::TrackedResources;
@@ -212,7 +212,10 @@ fn grpc_check(
     let Some(parent_policy) = source.parent_policy else {
         return Some(check);
     };
-    if grpc_check_path().get(&applied_spec(source.policy, left_out)).is_none() {
+    if grpc_check_path()
+        .get(&applied_spec(source.policy, left_out_fields(left_out)))
+        .is_none()
+    {
         check.policy = parent_policy.id.clone();
         return Some(check);
     }

@@ -94,17 +94,42 @@ pub(in crate::routes) fn matches(
 ) -> Vec<HttpRouteMatchFilter> {
     let mut matches = Vec::new();
     for filter in list {
-        if filter.r#type == HttpRouteFilterType::ExtensionRef
-            && let Some(reference) = &filter.extension_ref
-            && is_http_route_filter(reference)
-            && let Some(object) = scope
-                .view
-                .http_route_filter(&ObjectKey::new(&scope.route.namespace, &reference.name))
-        {
+        if let Some(object) = http_route_filter(scope, filter) {
             matches.extend(object.spec.matches.iter().cloned());
         }
     }
     matches
+}
+
+/// The HTTPRouteFilter that `filter` refers to, if it exists.
+pub(super) fn http_route_filter<'a>(
+    scope: &RouteScope<'_, 'a>,
+    filter: &HttpRouteRuleFilter,
+) -> Option<&'a HttpRouteFilterResource> {
+    let reference = filter.extension_ref.as_ref()?;
+    if filter.r#type != HttpRouteFilterType::ExtensionRef || !is_http_route_filter(reference) {
+        return None;
+    }
+    let key = ObjectKey::new(&scope.route.namespace, &reference.name);
+    Some(scope.view.http_route_filter(&key)?)
+}
+
+/// Applies `requestMirror` of the HTTPRouteFilter that `filter` refers to, if there is one.
+///
+/// # Errors
+/// It is invalid. The path is relative to `filter`.
+pub(super) fn modify_mirrors(
+    scope: &RouteScope<'_, '_>,
+    filter: &HttpRouteRuleFilter,
+    filters: &mut Filters,
+) -> Result<(), RouteFault> {
+    let Some(object) = http_route_filter(scope, filter) else {
+        return Ok(());
+    };
+    let Some(modifier) = &object.spec.request_mirror else {
+        return Ok(());
+    };
+    mirror::modify(modifier, filters).map_err(|fault| fault.in_http_route_filter(&object.key()).within("extensionRef"))
 }
 
 /// Adds the parts of an HTTPRouteFilter, up to the first one that can't be used.
@@ -122,7 +147,8 @@ fn apply_http_route_filter(
         matches,
         backend_priority,
         grpc_json_transcoder,
-        request_mirror,
+        // `modify_mirrors` applies it, because its faults have another effect.
+        request_mirror: _,
     } = &object.spec;
 
     if !matches.is_empty() {
@@ -160,9 +186,6 @@ fn apply_http_route_filter(
     }
     if let Some(transcoder) = grpc_json_transcoder {
         grpc_json_transcoder::apply(scope, place, key, transcoder, filters)?;
-    }
-    if let Some(modifier) = request_mirror {
-        mirror::modify(modifier, filters)?;
     }
     Ok(())
 }

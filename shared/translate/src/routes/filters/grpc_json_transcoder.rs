@@ -1,7 +1,5 @@
 //! `grpcJSONTranscoder` of an HTTPRouteFilter: JSON requests become gRPC calls, by descriptors from a ConfigMap.
 
-use std::sync::Arc;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use gateway_api::diagnostic::FieldPath;
@@ -14,7 +12,7 @@ use gateway_ir::route::grpc_json_transcoder::GrpcJsonTranscoder as IrTranscoder;
 use gateway_ir::values::proto_descriptors::ProtoDescriptors;
 
 use crate::decision::{RouteFault, RouteKind};
-use crate::routes::filters::{FilterLocation, Filters, mirror};
+use crate::routes::filters::{FilterLocation, Filters};
 use crate::routes::reason;
 use crate::routes::scope::RouteScope;
 
@@ -150,14 +148,7 @@ pub fn adapt(filters: &mut Filters) -> Option<RouteFault> {
                        and use the whole path in the google.api.http options";
         return Some(unsupported(message).within("filters"));
     }
-
-    // Mirrors get the converted request.
-    mirror::adapt_or_drop(&mut filters.mirrors, |mirror| {
-        for setting in &mut Arc::make_mut(&mut mirror.destination).settings {
-            use_grpc(setting)?;
-        }
-        Ok(())
-    })
+    None
 }
 
 /// Makes Envoy connect to a backend with HTTP/2, as for a GRPCRoute.

@@ -14,8 +14,8 @@ use gateway_ir::destination::{DestinationAddressType, DestinationSetting, RouteD
 use gateway_ir::route::mirror::MirrorPolicy;
 
 use crate::backends::{self, BackendTarget};
-use crate::decision::{FaultCondition, RouteFault};
-use crate::routes::filters::{FilterLocation, Filters};
+use crate::decision::RouteFault;
+use crate::routes::filters::{FilterLocation, Filters, grpc_json_transcoder};
 use crate::routes::scope::RouteScope;
 use crate::routes::{hostname, reason};
 
@@ -44,7 +44,7 @@ pub fn apply(
     };
     let setting = match resolve(&scope, &BackendTarget::from(backend_ref)) {
         Ok(setting) => setting,
-        Err(fault) => return vec![fault.within("backendRef").within("requestMirror")],
+        Err(fault) => return vec![at_backend_ref(fault)],
     };
     let setting = DestinationSetting {
         name: format!("{name}/backend/-1").into(),
@@ -73,40 +73,28 @@ fn resolve(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>) -> Result<Des
     Ok(setting)
 }
 
-/// Whether the rule serves despite this fault of its filters. A mirror protects nothing, so only the copies are lost.
-pub(in crate::routes) fn affects_only_mirrors(fault: &RouteFault) -> bool {
-    is_in_mirror(&fault.diagnostic.path) || is_of_modifier(fault)
-}
-
-/// Whether the fault is one of [`modify`]. No mirror of the rule can then get the intended host.
-pub(super) fn is_of_modifier(fault: &RouteFault) -> bool {
-    let origin = fault.diagnostic.origin.as_deref();
-    fault.condition == FaultCondition::ResolvedRefs && origin.is_some_and(|origin| is_in_mirror(&origin.path))
-}
-
-fn is_in_mirror(path: &FieldPath) -> bool {
-    path.to_string().split('.').nth(1) == Some("requestMirror")
-}
-
-/// Adapts each mirror, and drops those for which that fails. Returns the first fault, at that mirror's backendRef.
-pub(super) fn adapt_or_drop(
-    mirrors: &mut Vec<MirrorPolicy>,
-    adapt: impl Fn(&mut MirrorPolicy) -> Result<(), RouteFault>,
-) -> Option<RouteFault> {
-    let mut first_fault = None;
-    for mut mirror in std::mem::take(mirrors) {
-        let Err(fault) = adapt(&mut mirror) else {
-            mirrors.push(mirror);
-            continue;
-        };
-        let fault = fault.within("backendRef").within("requestMirror");
-        // The name ends with the index of the filter.
-        first_fault.get_or_insert(match mirror.destination.name.rsplit('-').next().map(str::parse) {
-            Some(Ok(index)) => fault.within_item("filters", index),
-            _ => fault.within("filters"),
-        });
+/// Gives a mirror what depends on the rule's other `filters`: its host, and gRPC if requests are transcoded.
+///
+/// # Errors
+/// Its backend can't have that. The path is relative to the mirror's filter.
+pub(super) fn complete(
+    scope: &RouteScope<'_, '_>,
+    filters: &Filters,
+    mirror: &mut MirrorPolicy,
+) -> Result<(), RouteFault> {
+    if let Some(hostname) = &filters.mirror_hostname {
+        set_host(scope, hostname, mirror).map_err(at_backend_ref)?;
     }
-    first_fault
+    if filters.grpc_json_transcoder.is_some() {
+        for setting in &mut Arc::make_mut(&mut mirror.destination).settings {
+            grpc_json_transcoder::use_grpc(setting).map_err(at_backend_ref)?;
+        }
+    }
+    Ok(())
+}
+
+fn at_backend_ref(fault: RouteFault) -> RouteFault {
+    fault.within("backendRef").within("requestMirror")
 }
 
 /// Notes the host for the rule's mirrors, which may come before or after this filter.
@@ -140,26 +128,42 @@ fn hostname_fault(wanted: &MirrorHostname) -> Option<String> {
     }
 }
 
-/// Gives all mirrors of a rule the host that [`modify`] noted. Fault paths are relative to the rule.
+/// Gives all mirrors of a rule the host that [`modify`] noted, and drops those that can't have it. Returns the first
+/// fault. Its path is relative to the rule, and has no index: [`Filters`] doesn't tell which filter a mirror is from.
 pub fn rewrite_hosts(scope: &RouteScope<'_, '_>, filters: &mut Filters) -> Option<RouteFault> {
-    let MirrorHostname { r#type, literal } = filters.mirror_hostname.as_ref()?;
-    adapt_or_drop(&mut filters.mirrors, |mirror| {
-        mirror.host = if *r#type == MirrorHostnameType::Literal {
-            literal.clone()
+    let hostname = filters.mirror_hostname.as_ref()?;
+    let mut first_fault = None;
+    for mut mirror in std::mem::take(&mut filters.mirrors) {
+        if let Err(fault) = set_host(scope, hostname, &mut mirror) {
+            first_fault.get_or_insert(at_backend_ref(fault).within("filters"));
         } else {
-            dns_name(scope, &mirror.destination)
-        };
-        if mirror.host.is_none() {
-            let message = "requestMirror.hostname has type Backend, but a mirror's backend has no single hostname: use \
-                           type Literal, or give all endpoints of the Backend the same hostname";
-            return Err(RouteFault::reference(
-                FieldPath::root(),
-                reason::UNSUPPORTED_VALUE,
-                message,
-            ));
+            filters.mirrors.push(mirror);
         }
-        Ok(())
-    })
+    }
+    first_fault
+}
+
+fn set_host(
+    scope: &RouteScope<'_, '_>,
+    hostname: &MirrorHostname,
+    mirror: &mut MirrorPolicy,
+) -> Result<(), RouteFault> {
+    let MirrorHostname { r#type, literal } = hostname;
+    mirror.host = if *r#type == MirrorHostnameType::Literal {
+        literal.clone()
+    } else {
+        dns_name(scope, &mirror.destination)
+    };
+    if mirror.host.is_none() {
+        let message = "requestMirror.hostname has type Backend, but a mirror's backend has no single hostname: use type \
+                       Literal, or give all endpoints of the Backend the same hostname";
+        return Err(RouteFault::reference(
+            FieldPath::root(),
+            reason::UNSUPPORTED_VALUE,
+            message,
+        ));
+    }
+    Ok(())
 }
 
 /// The DNS name of a Service, or the hostname that all endpoints have.

@@ -33,6 +33,7 @@ use gateway_ir::route::url_rewrite::UrlRewrite;
 use gateway_ir::security::cors::Cors;
 
 use crate::decision::{RouteFault, RouteKind};
+use crate::routes::rules::route_fault::{RuleEffect, RuleFault};
 use crate::routes::scope::RouteScope;
 
 /// The combined effect of the filters processed so far.
@@ -99,6 +100,8 @@ struct FilterHandler {
     kind: &'static str,
     /// Whether GRPCRoutes have it too.
     grpc: bool,
+    /// What its faults do.
+    effect: RuleEffect,
     /// Applies the filter to the accumulated `Filters`. Fault paths are relative to the filter.
     apply: fn(&RouteScope<'_, '_>, FilterLocation<'_>, &HttpRouteRuleFilter, &mut Filters) -> Vec<RouteFault>,
 }
@@ -108,41 +111,50 @@ const HANDLERS: &[FilterHandler] = &[
     FilterHandler {
         kind: "RequestHeaderModifier",
         grpc: true,
+        effect: RuleEffect::Fails,
         apply: header_modifier::requests,
     },
     FilterHandler {
         kind: "ResponseHeaderModifier",
         grpc: true,
+        effect: RuleEffect::Fails,
         apply: header_modifier::responses,
     },
     FilterHandler {
         kind: "RequestRedirect",
         grpc: false,
+        effect: RuleEffect::Fails,
         apply: redirect::apply,
     },
     FilterHandler {
         kind: "URLRewrite",
         grpc: false,
+        effect: RuleEffect::Fails,
         apply: url_rewrite::apply,
     },
     FilterHandler {
         kind: "RequestMirror",
         grpc: true,
+        // A mirror protects nothing.
+        effect: RuleEffect::DropsMirror,
         apply: mirror::apply,
     },
     FilterHandler {
         kind: "CORS",
         grpc: false,
+        effect: RuleEffect::Fails,
         apply: cors::apply,
     },
     FilterHandler {
         kind: "ExternalAuth",
         grpc: false,
+        effect: RuleEffect::Fails,
         apply: external_auth::apply,
     },
     FilterHandler {
         kind: "ExtensionRef",
         grpc: true,
+        effect: RuleEffect::Fails,
         apply: extension_ref::apply,
     },
 ];
@@ -150,32 +162,73 @@ const HANDLERS: &[FilterHandler] = &[
 /// The combined effect of the filters of a rule (IR name `rule`) or backendRef, and their faults. Fault paths are
 /// relative to the rule.
 pub fn filters(scope: &RouteScope<'_, '_>, rule: &str, list: &[HttpRouteRuleFilter]) -> (Filters, Vec<RouteFault>) {
+    let (filters, faults) = translate(scope, rule, list);
+    (filters, faults.into_iter().map(|found| found.fault).collect())
+}
+
+/// [`filters`], with the effect of each fault.
+pub(in crate::routes) fn translate(
+    scope: &RouteScope<'_, '_>,
+    rule: &str,
+    list: &[HttpRouteRuleFilter],
+) -> (Filters, Vec<RuleFault>) {
     let mut filters = Filters::default();
-    let mut faults = Vec::new();
+    let mut faults: Vec<RuleFault> = Vec::new();
+    // For each mirror, the index of its filter.
+    let mut mirror_indexes = Vec::new();
+    let mut has_invalid_mirror_host = false;
     for (index, filter) in list.iter().enumerate() {
-        let has_failed = !faults.iter().all(mirror::affects_only_mirrors);
-        if filters.direct_response.is_some() && !follows_response(&filter.r#type, has_failed) {
+        let has_response = filters.direct_response.is_some();
+        if has_response && !follows_response(&filter.r#type, faults.iter().any(RuleFault::fails)) {
             continue;
         }
-        let handler = handlers_for(scope.kind).find(|handler| handler.kind == filter.r#type.as_str());
-        let filter_faults = match handler {
-            Some(handler) => (handler.apply)(scope, FilterLocation { rule, index }, filter, &mut filters),
-            None => vec![filters.fail_closed(unsupported_type(scope.kind, &filter.r#type))],
-        };
-        for fault in filter_faults {
-            faults.push(fault.within_item("filters", index));
+        let place = FilterLocation { rule, index };
+        let mut found = apply_filter(scope, place, filter, &mut filters);
+        mirror_indexes.resize(filters.mirrors.len(), index);
+
+        let may_modify_mirrors = found.is_empty() && !has_response && !place.is_of_backend();
+        if may_modify_mirrors && let Err(fault) = extension_ref::modify_mirrors(scope, filter, &mut filters) {
+            has_invalid_mirror_host = true;
+            found.push(fault.with_effect(RuleEffect::DropsMirror));
         }
+        faults.extend(found.into_iter().map(|fault| fault.within_item("filters", index)));
     }
 
     // These steps need all filters, whatever their order.
     filters.matches = extension_ref::matches(scope, list);
-    faults.extend(conflicts::between(scope.kind, &mut filters));
-    if faults.iter().any(mirror::is_of_modifier) {
+    faults.extend(
+        conflicts::between(scope.kind, &mut filters)
+            .into_iter()
+            .map(RuleFault::from),
+    );
+    if has_invalid_mirror_host {
         filters.mirrors.clear();
     }
-    faults.extend(mirror::rewrite_hosts(scope, &mut filters));
-    faults.extend(grpc_json_transcoder::adapt(&mut filters));
+    for (mut mirror, index) in std::mem::take(&mut filters.mirrors).into_iter().zip(mirror_indexes) {
+        match mirror::complete(scope, &filters, &mut mirror) {
+            Ok(()) => filters.mirrors.push(mirror),
+            Err(fault) => faults.push(fault.within_item("filters", index).with_effect(RuleEffect::DropsMirror)),
+        }
+    }
+    faults.extend(grpc_json_transcoder::adapt(&mut filters).map(RuleFault::from));
     (filters, faults)
+}
+
+/// Applies one filter with the handler of its type. Fault paths are relative to the filter.
+fn apply_filter(
+    scope: &RouteScope<'_, '_>,
+    place: FilterLocation<'_>,
+    filter: &HttpRouteRuleFilter,
+    filters: &mut Filters,
+) -> Vec<RuleFault> {
+    let Some(handler) = handlers_for(scope.kind).find(|handler| handler.kind == filter.r#type.as_str()) else {
+        return vec![filters.fail_closed(unsupported_type(scope.kind, &filter.r#type)).into()];
+    };
+    let faults = (handler.apply)(scope, place, filter, filters);
+    faults
+        .into_iter()
+        .map(|fault| fault.with_effect(handler.effect))
+        .collect()
 }
 
 /// The filters that routes of this kind support.

@@ -7,6 +7,7 @@ use gateway_ir::destination::{DestinationFilters, DestinationSetting};
 use crate::decision::{FaultCondition, RouteFault};
 use crate::routes::filters as rule_filters;
 use crate::routes::reason;
+use crate::routes::rules::route_fault::{RuleEffect, RuleFault};
 use crate::routes::scope::RouteScope;
 
 /// Whether all filters are of kinds that a backendRef can have.
@@ -104,6 +105,27 @@ pub fn filters(
     Ok(Some(translated))
 }
 
+/// A fault for each HTTPRouteFilter that sets the host of mirrors. The backend serves without that.
+pub(in crate::routes) fn mirror_modifiers(scope: &RouteScope<'_, '_>, list: &[HttpRouteRuleFilter]) -> Vec<RuleFault> {
+    let mut faults = Vec::new();
+    for (index, filter) in list.iter().enumerate() {
+        if let Some(object) = rule_filters::extension_ref::http_route_filter(scope, filter)
+            && let Some(modifier) = &object.spec.request_mirror
+            && modifier.hostname.is_some()
+        {
+            let message = "Envoy can't apply `requestMirror` of an HTTPRouteFilter to one backendRef, so the agent \
+                           ignores it; move the filter to the rule's filters";
+            let fault = RouteFault::reference(FieldPath::root(), reason::INVALID_BACKEND_FILTERS, message);
+            faults.push(
+                fault
+                    .within_item("filters", index)
+                    .with_effect(RuleEffect::LeavesOutSetting),
+            );
+        }
+    }
+    faults
+}
+
 /// The fault of a filter, as it is reported for a backendRef.
 fn as_backend_fault(fault: RouteFault) -> RouteFault {
     // The reference to an authorization service has the same reasons as on a rule.
@@ -121,9 +143,6 @@ fn rule_only_field(filters: &rule_filters::Filters) -> Option<&'static str> {
     }
     if !filters.matches.is_empty() {
         return Some("matches");
-    }
-    if filters.mirror_hostname.is_some() {
-        return Some("requestMirror");
     }
     // Only a literal hostname works for one backend.
     if let Some(rewrite) = &filters.url_rewrite
@@ -150,11 +169,11 @@ fn destination_filters(filters: rule_filters::Filters) -> DestinationFilters {
         // `rule_only_field` has refused these.
         direct_response: _,
         matches: _,
-        mirror_hostname: _,
         // A fault on a backendRef.
         grpc_json_transcoder: _,
         // Ignored on a backendRef.
         mirrors: _,
+        mirror_hostname: _,
         // `check_kinds` has refused these.
         redirect: _,
         cors: _,

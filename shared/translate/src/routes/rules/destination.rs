@@ -16,6 +16,7 @@ use crate::budget::meter::CostSource;
 use crate::decision::{FaultCondition, RouteFault, RouteKind};
 use crate::routes::filters::{Filters, backend_priority, grpc_json_transcoder, of_backend as filters};
 use crate::routes::reason;
+use crate::routes::rules::route_fault::RuleFault;
 use crate::routes::rules::shared_clusters;
 use crate::routes::scope::RouteScope;
 
@@ -112,7 +113,7 @@ pub(super) fn backends(
     rule: &str,
     refs: &[HttpBackendRef],
     filters: &Filters,
-    faults: &mut Vec<RouteFault>,
+    faults: &mut Vec<RuleFault>,
 ) -> Backends {
     let mut backends = Backends {
         settings: Vec::with_capacity(refs.len()),
@@ -150,6 +151,9 @@ pub(super) fn backends(
                 // gRPC clients get `UNAVAILABLE` for an invalid backend, as they do for one without endpoints.
                 setting.invalid = scope.kind != RouteKind::Grpc;
             }
+            faults.push(fault.within_item("backendRefs", index).into());
+        }
+        for fault in filters::mirror_modifiers(scope, &reference.filters) {
             faults.push(fault.within_item("backendRefs", index));
         }
         if setting.weight != Some(0) {
@@ -259,7 +263,7 @@ impl Backends {
 
     /// Forwards requests if a usable backend has a non-zero weight. Otherwise responds with 503 if backends only lack
     /// endpoints or are those of a GRPCRoute, whose clients then get `UNAVAILABLE`, and with 500 in all other cases.
-    pub(super) fn action(&self, kind: RouteKind, filters: &Filters, faults: &mut Vec<RouteFault>) -> RuleAction {
+    pub(super) fn action(&self, kind: RouteKind, filters: &Filters, faults: &mut Vec<RuleFault>) -> RuleAction {
         if self.would_bypass_external_auth() {
             return RuleAction::DirectResponse(500);
         }
@@ -272,7 +276,7 @@ impl Backends {
             return RuleAction::DirectResponse(if is_unavailable { 503 } else { 500 });
         }
         if let Some(fault) = self.dynamic_resolver_fault(filters) {
-            faults.push(fault);
+            faults.push(fault.into());
             return RuleAction::DirectResponse(500);
         }
         RuleAction::Forward

@@ -17,12 +17,13 @@ use gateway_ir::route::string_match::StringMatch;
 
 use crate::budget::measure::measure;
 use crate::budget::meter::CostSource;
-use crate::decision::{FaultCondition, RouteFault, RouteKind};
+use crate::decision::{RouteFault, RouteKind};
 use crate::metadata::resource_metadata;
-use crate::routes::filters::{Filters, cors, extension_ref, filters, mirror};
+use crate::routes::filters::{self, Filters, cors, extension_ref};
 use crate::routes::fragment::TranslatedRules;
 use crate::routes::matches::{RequestMatch, apply_combination, combinations};
 use crate::routes::rules::destination::{RuleAction, backends, stat_name};
+use crate::routes::rules::route_fault::{RuleEffect, RuleFault};
 use crate::routes::rules::shared_clusters::SharedDestination;
 use crate::routes::scope::RouteScope;
 
@@ -73,12 +74,16 @@ where
             Some(rejection) => rejected_rule(scope, &metadata, index, rule, rejection),
             None => translate_rule(scope, metadata, index, rule),
         };
-        if faults.iter().any(|fault| fault.condition == FaultCondition::Accepted) {
+        if faults.iter().any(RuleFault::drops_rule) {
             rules.dropped.push(index);
         }
         rules.pieces.push(routes);
-        for fault in faults {
-            rules.faults.push(fault.within_item("rules", index).within("spec"));
+        for RuleFault { fault, effect } in faults {
+            let fault = fault.within_item("rules", index).within("spec");
+            if effect != RuleEffect::Fails {
+                scope.view.record_tolerated_fault(fault.clone().with_effect(effect));
+            }
+            rules.faults.push(fault);
         }
     }
     rules
@@ -106,7 +111,7 @@ where
 /// One translated rule and its faults, with paths relative to the rule.
 struct TranslatedRule {
     routes: RuleRoutes,
-    faults: Vec<RouteFault>,
+    faults: Vec<RuleFault>,
 }
 
 /// A rule that proxies rejected.
@@ -152,7 +157,7 @@ fn rejected_rule<M: RequestMatch>(
     };
     TranslatedRule {
         routes,
-        faults: vec![rejection.fault],
+        faults: vec![rejection.fault.into()],
     }
 }
 
@@ -165,13 +170,13 @@ fn translate_rule<M: RequestMatch>(
 ) -> TranslatedRule {
     let name = rule_name(scope, index);
 
-    let (filters, mut faults) = filters(scope, &name, &rule.filters);
-    let filters_failed = !faults.iter().all(mirror::affects_only_mirrors);
+    let (filters, mut faults) = filters::translate(scope, &name, &rule.filters);
+    let filters_failed = faults.iter().any(RuleFault::fails);
 
-    let session = match translate_session(scope, rule, &name) {
+    let session = match translate_session(scope, rule, &name, &mut faults) {
         Ok(session) => session,
         Err(fault) => {
-            faults.push(fault);
+            faults.push(fault.into());
             let routes = fail_closed_routes(scope, rule, &name, &metadata);
             return TranslatedRule { routes, faults };
         }
@@ -180,7 +185,7 @@ fn translate_rule<M: RequestMatch>(
     let mut routes = match matched_routes(scope, rule, &name, &filters, session.as_ref(), &metadata) {
         Ok(routes) => RuleRoutes { routes, shared: None },
         Err(fault) => {
-            faults.push(fault);
+            faults.push(fault.into());
             let routes = RuleRoutes::default();
             return TranslatedRule { routes, faults };
         }
@@ -199,7 +204,7 @@ fn translate_rule<M: RequestMatch>(
         .charge_each_route(CostSource::Backends, extension_cost);
     routes.add_extension_objects(&backends.extension_refs, &extension_policies);
 
-    let is_dropped = faults.iter().any(|fault| fault.condition == FaultCondition::Accepted);
+    let is_dropped = faults.iter().any(RuleFault::drops_rule);
     if filters_failed || is_dropped {
         routes.close_for_failed_filters(&rule.filters);
         return TranslatedRule { routes, faults };
@@ -227,13 +232,14 @@ fn translate_session<M>(
     scope: &RouteScope<'_, '_>,
     rule: &RequestRouteRule<M>,
     name: &str,
+    faults: &mut Vec<RuleFault>,
 ) -> Result<Option<SessionPersistence>, RouteFault> {
     let Some(session) = &rule.session_persistence else {
         return Ok(None);
     };
     let referrer = scope.referrer();
     let conventions = scope.view.conventions(referrer.gateway, referrer.envoy_proxy);
-    session_persistence::session_persistence(session, name, conventions).map(Some)
+    session_persistence::without_invalid_fields(session, name, conventions, faults).map(Some)
 }
 
 impl RuleRoutes {

@@ -14,6 +14,7 @@ use gateway_ir::route::session_persistence::{
 use crate::decision::RouteFault;
 use crate::ignored_fields::has_permanent_cookie;
 use crate::routes::reason;
+use crate::routes::rules::route_fault::{RuleEffect, RuleFault};
 
 /// The session persistence of a rule. Envoy needs a session name, so the default is derived from the rule's name.
 ///
@@ -24,6 +25,24 @@ pub fn session_persistence(
     rule_name: &str,
     conventions: Conventions,
 ) -> Result<SessionPersistence, RouteFault> {
+    let mut left_out = Vec::new();
+    let translated = without_invalid_fields(session, rule_name, conventions, &mut left_out)?;
+    match left_out.into_iter().next() {
+        Some(first) => Err(first.fault),
+        None => Ok(translated),
+    }
+}
+
+/// [`session_persistence`] with the default for a name or path that can't be used. Their faults are added to `faults`.
+///
+/// # Errors
+/// The type is unknown, for which the Gateway API drops the rule.
+pub(super) fn without_invalid_fields(
+    session: &ApiSession,
+    rule_name: &str,
+    conventions: Conventions,
+    faults: &mut Vec<RuleFault>,
+) -> Result<SessionPersistence, RouteFault> {
     let ApiSession {
         session_name,
         absolute_timeout,
@@ -33,10 +52,10 @@ pub fn session_persistence(
         cookie_config: _,
     } = session;
     // The name of the cookie or header at `field`, or else `sessionName`, or else a generated one.
-    let choose_name = |name: Option<&String>, field: FieldPath| match (name, session_name) {
-        (Some(name), _) => not_empty(name, field),
-        (None, Some(name)) => not_empty(name, FieldPath::field("sessionName")),
-        (None, None) => Ok(generated_name(rule_name, conventions)),
+    let mut choose_name = |name: Option<&String>, field: FieldPath| {
+        not_empty(name, field, faults)
+            .or_else(|| not_empty(session_name.as_ref(), FieldPath::field("sessionName"), faults))
+            .unwrap_or_else(|| generated_name(rule_name, conventions))
     };
 
     match r#type {
@@ -46,9 +65,9 @@ pub fn session_persistence(
                 path,
                 lifetime_type: _,
             } = cookie.clone().unwrap_or_default();
-            let name = choose_name(name.as_ref(), FieldPath::field("name").within("cookie"))?;
+            let name = choose_name(name.as_ref(), FieldPath::field("name").within("cookie"));
             let defaults_to_root = cookie.is_some() || conventions.session_cookies_at_root;
-            let path = cookie_path(path, defaults_to_root)?;
+            let path = cookie_path(path, faults).or_else(|| defaults_to_root.then(|| "/".to_owned()));
             let ttl = if has_permanent_cookie(session) {
                 *absolute_timeout
             } else {
@@ -61,7 +80,7 @@ pub fn session_persistence(
         }
         Some(SessionPersistenceType::Header) => {
             let name = header.as_ref().map(|header| &header.name);
-            let name = choose_name(name, FieldPath::field("name").within("header"))?;
+            let name = choose_name(name, FieldPath::field("name").within("header"));
             Ok(SessionPersistence {
                 cookie: None,
                 header: Some(HeaderBasedSessionPersistence { name }),
@@ -74,17 +93,15 @@ pub fn session_persistence(
     }
 }
 
-/// Checks the path of a session cookie, and applies its default.
-fn cookie_path(path: Option<String>, defaults_to_root: bool) -> Result<Option<String>, RouteFault> {
-    let path = path.unwrap_or_default();
-    if path.is_empty() {
-        return Ok(defaults_to_root.then(|| "/".to_owned()));
-    }
+/// The path of a session cookie, if it has a valid one.
+fn cookie_path(path: Option<String>, faults: &mut Vec<RuleFault>) -> Option<String> {
+    let path = path.filter(|path| !path.is_empty())?;
     if path.contains(|character: char| character == ';' || character.is_control()) {
         let message = "a cookie path can't contain `;` or control characters; write it like /cart";
-        return Err(fault(FieldPath::field("path").within("cookie"), message.to_owned()));
+        faults.push(left_out(FieldPath::field("path").within("cookie"), message));
+        return None;
     }
-    Ok(Some(path))
+    Some(path)
 }
 
 /// The rule's name without slashes, which header and cookie names can't contain. That alone is the same for `a-b/c` and
@@ -98,14 +115,20 @@ fn generated_name(rule_name: &str, conventions: Conventions) -> String {
     }
 }
 
-fn not_empty(name: &str, field: FieldPath) -> Result<String, RouteFault> {
+fn not_empty(name: Option<&String>, field: FieldPath, faults: &mut Vec<RuleFault>) -> Option<String> {
+    let name = name?;
     if name.is_empty() {
-        return Err(fault(
+        faults.push(left_out(
             field,
-            "the name must not be empty; set a name, or remove the field".to_owned(),
+            "the name must not be empty; set a name, or remove the field",
         ));
+        return None;
     }
-    Ok(name.to_owned())
+    Some(name.clone())
+}
+
+fn left_out(field: FieldPath, message: &str) -> RuleFault {
+    fault(field, format!("{message} (the agent ignores the field)")).with_effect(RuleEffect::LeavesOutSetting)
 }
 
 fn fault(field: FieldPath, message: String) -> RouteFault {
