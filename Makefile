@@ -265,12 +265,16 @@ conformance: ## Run the Gateway API conformance tests ([PROFILES=…] [TESTS=…
 	tests/support/cluster-tools/conformance/run.sh
 
 ##@ Tests of a release
-.PHONY: released-api test-release test-krew test-arm64 check-platforms test-docs
+.PHONY: released-api newer-patches test-release test-krew test-arm64 check-platforms test-docs
 
 RELEASED_COMMIT ?= 2a51a0a1a4be54a60d15be53f7e9689be0bfe0d5
 released-api: ## Test that gateway-shared keeps the API of the released commit ([RELEASED_COMMIT=REVISION])
 	python3 hack/test_released_api.py
 	hack/released_api.py gateway-shared $(RELEASED_COMMIT)
+
+newer-patches: ## Test that the Gateway API and Envoy have no newer patch release than the pinned one ([ENVOY_REPOSITORY=URL] reads Git tags instead of PyPI)
+	python3 hack/test_newer_patches.py
+	hack/newer_patches.py $(ENVOY_REPOSITORY:%=--envoy-repository %)
 
 test-release: .venv/releasing ## Test the packaging of a release, with the debug binaries ([BINARIES=DIR] or [DIST=dist] builds nothing)
 	$(if $(BINARIES)$(DIST),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)

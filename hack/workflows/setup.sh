@@ -13,6 +13,7 @@ case ${1:-} in
   lint) rustup_flags+=(--component "clippy,rustfmt") ;;
   test | platforms) group=$1 ;;
   cluster | cluster-* | ipv6 | chaos | nightly-chaos | nightly-conformance) group=cluster ;;
+  nightly-patches) exit 0 ;;
   samples | nightly-*) group="test" ;;
   docs | packaging | score | mutants | limits | released-api | build | package) ;;
   *) sed -n '2,5s/^# \{0,1\}//p' hack/workflows/setup.sh >&2; exit 64 ;;
