@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use gateway_api::control_headers;
 use gateway_api::kubernetes::metadata::ObjectKey;
 
 use super::reader::Annotations;
@@ -251,9 +252,9 @@ fn response_headers(annotations: &mut Annotations<'_>, origin: Origin) -> Vec<St
     let names: Vec<String> = list(text).map(str::to_ascii_lowercase).collect();
     if names
         .iter()
-        .any(|name| !is_header_name(name) || is_one_of(name, ROUTING_HEADERS))
+        .any(|name| !is_header_name(name) || is_one_of(name, ROUTING_HEADERS) || control_headers::is_framing(name))
     {
-        let why = "it isn't a list of header names, or has Host or X-Forwarded-Proto; correct it";
+        let why = "it isn't a list of header names, or has Host, X-Forwarded-Proto or a header that delimits the body; correct it";
         annotations.close(&origin.subject("auth-response-headers"), why);
     }
     names

@@ -1,5 +1,6 @@
 //! Snippets of nginx configuration. A few directives are recognized, and any unknown one may restrict access.
 
+use gateway_api::control_headers;
 use gateway_ir::values::regular_expression::RegularExpression;
 
 use super::address_lists::{self, AddressRule};
@@ -46,8 +47,8 @@ const SET_IN_LOCATIONS: &str = "proxy_buffering proxy_buffer_size proxy_buffers 
 const USED_VARIABLES: &str = "$proxy_ $pass_ $best_http_host $http_ $arg $limit_ $auth $force_ $ssl_ $cors $target $preserve_ \
     $use_port $redirect_to $balancer_ $cache_key $tmp_cache_key $escaped_request_uri $req_id $block_";
 
-/// Request headers that Envoy manages itself.
-const MANAGED_HEADERS: &str = "upgrade connection x-forwarded-for";
+/// Request headers that Envoy manages itself, beside those that delimit the body.
+const MANAGED_HEADERS: &str = "connection x-forwarded-for";
 
 /// Changes to headers. Values are Envoy format strings.
 #[derive(Clone, Debug, Default)]
@@ -320,7 +321,7 @@ impl SnippetReader<'_, '_> {
         let is_unused = self.scope == Closure::Hosts;
         let is_unchanged = value == format!("$http_{}", lowercase.replace('-', "_"));
         let is_managed = MANAGED_HEADERS.split(' ').any(|managed| managed == lowercase);
-        if is_unused || is_unchanged || is_managed {
+        if is_unused || is_unchanged || is_managed || control_headers::is_framing(name) {
             return Some(());
         }
         if lowercase == "host" {

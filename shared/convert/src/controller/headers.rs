@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use gateway_api::control_headers;
+
 use super::reader::ConfigKeys;
 use crate::input::HEADER_MAP_KEYS;
 use crate::nginx::variables;
@@ -22,6 +24,8 @@ pub(crate) struct GlobalHeaders {
 impl GlobalHeaders {
     pub(super) fn read(keys: &mut ConfigKeys<'_>, maps: &HeaderMaps) -> Self {
         let [mut request, mut response] = HEADER_MAP_KEYS.map(|key| from_map(keys, key, maps));
+        // Envoy writes these itself.
+        request.retain(|(name, _)| !control_headers::is_framing(name));
         if keys.flag("proxy-add-original-uri-header", false) {
             request.push(("X-Original-URI".to_owned(), "%REQ(:PATH)%".to_owned()));
         }
