@@ -137,7 +137,7 @@ images() {
 join() {
   local file
   for file in "$1"/gateway*.yaml; do
-    case $file in *_vap_*) ;; *) echo ---; cat "$file" ;; esac
+    case $file in *_vap_safe*) ;; *) echo ---; cat "$file" ;; esac
   done
 }
 

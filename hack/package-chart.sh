@@ -30,11 +30,11 @@ if [ "$source" != none ]; then
     http://* | https://*) curl --fail --silent --show-error --location --output "$work/bundle.yaml" "$source" ;;
     *) cp "$source" "$work/bundle.yaml" ;;
   esac || fail "can't get the Gateway API CRDs from $source; set GATEWAY_API_CRDS to a file, or to none"
-  # The CRDs and the admission policy each have a template, which checks what the cluster has.
+  # The policy safe-upgrades has its own template. The other admission policies are created with the CRDs.
   awk -v crds="$gateway_api/definitions.yaml" -v policy="$gateway_api/safe-upgrades.yaml" '
     function flush() {
-      if (kind == "CustomResourceDefinition") printf "---\n%s", text >crds
-      else if (kind != "") printf "---\n%s", text >policy
+      if (text ~ /\n  name: "?safe-upgrades\./) printf "---\n%s", text >policy
+      else if (kind != "") printf "---\n%s", text >crds
       text = kind = ""
     }
     /^---/ { flush(); next }

@@ -16,13 +16,14 @@ use serde_json::Value;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::codegen::http::{Request, Response, StatusCode, Uri};
 
+use super::facts::crd_owner::SAFE_UPGRADES;
 use super::objects::annotation;
 use super::version::{self, Version};
 use crate::args::installation::install::Channel;
 use crate::cluster::web_client_config;
 
 /// The version that is installed by default.
-pub const VERSION: &str = "v1.7.0";
+pub const VERSION: &str = "v1.7.1";
 
 /// The oldest version that has every kind that the agent reads. Installed CRDs get a warning only if they are older.
 pub const OLDEST_COMPLETE_VERSION: &str = "v1.6.1";
@@ -166,6 +167,11 @@ impl GatewayApiCrds {
     /// The value of an annotation on the CRDs.
     fn annotation(&self, name: &str) -> Option<&str> {
         self.definitions().find_map(|object| annotation(&object.content, name))
+    }
+
+    /// Leaves out the admission policy that rejects older CRDs, and its binding. Other policies stay.
+    pub fn remove_safe_upgrades(&mut self) {
+        self.objects.retain(|object| object.name != SAFE_UPGRADES);
     }
 
     /// The CRDs among the objects.
@@ -322,6 +328,26 @@ mod tests {
         let failure = objects_in(&file(&secret)).unwrap_err().to_string();
         assert!(failure.contains("f.yaml: `v1` `Secret` is not part"), "{failure}");
         assert!(objects_in(&file("")).is_err());
+    }
+
+    #[test]
+    fn bundle_without_safe_upgrades_keeps_the_policy_for_external_auth_headers() {
+        let headers = "external-auth-headers.gateway.networking.k8s.io";
+        let mut documents = vec![CRD.to_owned()];
+        for name in [headers, SAFE_UPGRADES] {
+            for kind in ["ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"] {
+                documents.push(format!(
+                    "apiVersion: admissionregistration.k8s.io/v1\nkind: {kind}\nmetadata: {{name: {name}}}\n"
+                ));
+            }
+        }
+        let mut bundle = GatewayApiCrds {
+            source: CrdSource::File("f.yaml".to_owned()),
+            objects: objects_in(&file(&documents.join("---\n"))).unwrap(),
+        };
+        bundle.remove_safe_upgrades();
+        let names: Vec<&str> = bundle.objects.iter().map(|object| object.name.as_str()).collect();
+        assert_eq!(names, ["a.gateway.networking.k8s.io", headers, headers]);
     }
 
     #[test]

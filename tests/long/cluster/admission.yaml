@@ -217,6 +217,14 @@ spec:
 ---
 # Gateway API 1.6 accepts the following objects, and 1.7 refuses them.
 apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+spec:
+  rules:
+  - filters:
+    - type: ExternalAuth
+      externalAuth: {protocol: HTTP, backendRef: {name: auth, port: 80}, http: {allowedResponseHeaders: [Content-Length]}}
+---
+apiVersion: gateway.networking.k8s.io/v1
 kind: BackendTLSPolicy
 spec:
   targetRefs: [{group: '', kind: Service, name: cart}]

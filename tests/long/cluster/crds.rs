@@ -48,6 +48,10 @@ pub(crate) async fn agent_starts_without_crds_and_serves_once_they_are_installed
     cluster.deploy_serving_route("quickstart").await.map(drop)
 }
 
+/// The admission policy of the experimental channel, and the kinds of its objects.
+pub(crate) const HEADER_POLICY: &str = "external-auth-headers.gateway.networking.k8s.io";
+pub(crate) const POLICY_KINDS: &str = "validatingadmissionpolicies,validatingadmissionpolicybindings";
+
 pub(crate) async fn delete_definitions(cluster: &Cluster) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     let all = kubectl.run(&["get", "crds", "-o", "name"]).await?;
@@ -55,6 +59,9 @@ pub(crate) async fn delete_definitions(cluster: &Cluster) -> anyhow::Result<()> 
     ensure!(definitions.len() > 4, "only {definitions:?} are installed");
     let delete: Vec<&str> = ["delete"].into_iter().chain(definitions.iter().copied()).collect();
     kubectl.run(&delete).await?;
+    kubectl
+        .run(&["delete", POLICY_KINDS, HEADER_POLICY, "--ignore-not-found"])
+        .await?;
     Ok(())
 }
 

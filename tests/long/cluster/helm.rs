@@ -8,7 +8,7 @@ use gateway_tests::wait;
 use serde_json::Value;
 
 use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, home_request, route, wait_for_version};
-use crate::crds::delete_definitions;
+use crate::crds::{HEADER_POLICY, POLICY_KINDS, delete_definitions};
 use crate::outage::none_failed;
 
 /// The release has the name of the plugin's installation, because the Deployment's selector includes it.
@@ -211,6 +211,7 @@ async fn install_packaged(cluster: &Cluster, chart: &str) -> anyhow::Result<()> 
         created.len() > before.len() && created.iter().all(|crd| crd.contains("experimental")),
         "{created:#?}"
     );
+    kubectl.run(&["get", POLICY_KINDS, HEADER_POLICY]).await?;
     release("upgrade").await?;
     helm(&["rollback", RELEASE, "--wait"]).await?;
     kubectl

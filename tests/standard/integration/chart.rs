@@ -316,7 +316,9 @@ fn packaged_chart_without_a_cluster_renders_its_image_and_no_gateway_api_crd() {
     let bundle = folder.path().join("bundle.yaml");
     let document = |kind: &str, name: &str| format!("---\napiVersion: v1\nkind: {kind}\nmetadata:\n  name: {name}\n");
     let crd = document("CustomResourceDefinition", "gateways.gateway.networking.k8s.io");
-    std::fs::write(&bundle, crd + &document("ValidatingAdmissionPolicy", "policy")).unwrap();
+    let policies = ["safe-upgrades.example.com", "external-auth-headers.example.com"]
+        .map(|name| document("ValidatingAdmissionPolicy", name));
+    std::fs::write(&bundle, crd + &policies.concat()).unwrap();
     let mut package = Command::new(helm::chart().join("../../hack/package-chart.sh"));
     package
         .arg(folder.path())
@@ -329,7 +331,7 @@ fn packaged_chart_without_a_cluster_renders_its_image_and_no_gateway_api_crd() {
     let parts = [
         "image: registry.example.com/agent:v1.2.3",
         "name: gateways.gateway",
-        "name: policy\n",
+        "name: safe-upgrades.example.com\n",
     ];
     for (set, expected) in [
         ("crds.enabled=true", [true, false, false]),
@@ -339,6 +341,7 @@ fn packaged_chart_without_a_cluster_renders_its_image_and_no_gateway_api_crd() {
     ] {
         let text = rendered(set);
         assert_eq!(parts.map(|part| text.contains(part)), expected, "{set}");
+        assert!(!text.contains("external-auth-headers"), "{set}");
     }
 }
 

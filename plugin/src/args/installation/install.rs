@@ -126,7 +126,7 @@ pub struct InstallFlags {
     pub values: Option<PathBuf>,
 
     /// Gateway API CRDs to install: a file, a URL, or `none` to skip them. Existing CRDs are kept unless you pass a
-    /// file or URL [default: the v1.7.0 release]
+    /// file or URL [default: the v1.7.1 release]
     #[arg(long, value_name = "FILE|URL|none")]
     pub gateway_api_crds: Option<String>,
 

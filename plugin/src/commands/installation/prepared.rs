@@ -94,8 +94,7 @@ impl PreparedInstall {
         if facts.definitions.is_some() && crds.should_apply(facts.has_gateway_api()) {
             crds = without_disabled_crds(crds.fetched().await?, &options);
             if would_policy_block_platform(&facts, &options) {
-                crds.objects
-                    .retain(|object| object.kind == InstallKind::CustomResourceDefinition);
+                crds.remove_safe_upgrades();
             }
             facts.gather_more(cluster, &crds.objects).await?;
             objects.splice(0..0, crds.objects.iter().cloned());
@@ -408,8 +407,7 @@ pub(super) fn without_disabled_crds(mut crds: GatewayApiCrds, options: &InstallO
         crds.source = CrdSource::None;
     }
     if is_disabled("crds.gatewayAPI.safeUpgradePolicy.enabled") {
-        crds.objects
-            .retain(|object| object.kind == InstallKind::CustomResourceDefinition);
+        crds.remove_safe_upgrades();
     }
     crds
 }

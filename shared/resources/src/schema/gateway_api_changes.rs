@@ -3,8 +3,9 @@
 //!
 //! What 1.6 accepts and 1.7 refuses is admitted too, so that it keeps serving. [`newly_refused`] lists it for `analyze`.
 //!
-//! The cluster test `applied` compares the result with an API server that has the CRDs of 1.7.
+//! The cluster test `applied` compares the result with an API server that has the CRDs of 1.7.1 and their admission policy.
 
+use gateway_api::control_headers::is_control;
 use gateway_documents::field_path::Cursor;
 use serde_json::{Map, Value, json};
 
@@ -108,6 +109,20 @@ fn required_change(name: &str, fields: &Map<String, Value>) -> Option<&'static s
         "backendRef" | "backendRefs" if refers_to("gateway.networking.x-k8s.io", "XBackend") && has("port") => {
             Some("remove the port from the reference to an XBackend")
         }
+        "http" if lists_refused_header(fields) => {
+            Some("remove the control headers and invalid names from allowedResponseHeaders")
+        }
         _ => None,
     }
+}
+
+/// Whether the admission policy of 1.7.1 refuses these settings of an HTTP authorization service.
+fn lists_refused_header(fields: &Map<String, Value>) -> bool {
+    let Some(Value::Array(names)) = fields.get("allowedResponseHeaders") else {
+        return false;
+    };
+    let is_token = |character: char| character.is_ascii_alphanumeric() || "!#$%&'*+-.^_`|~".contains(character);
+    let is_valid = |name: &str| (1..=256).contains(&name.len()) && name.chars().all(is_token);
+    let mut names = names.iter().filter_map(Value::as_str);
+    names.any(|name| !is_valid(name) || is_control(name))
 }

@@ -7,6 +7,7 @@ use gateway_install::{InstallKind, InstallObject, InstallStep};
 
 use crate::installation::checks::InstallCheck;
 use crate::installation::environment::admission::{AdmissionVerdict, DryRunPart, DryRunResult};
+use crate::installation::facts::crd_owner::SAFE_UPGRADES;
 
 /// Words in the refusal of a pod, and the value that sets what they mean for the agent and for certgen.
 const POD_VALUES: &[(&[&str], &str, &str)] = &[
@@ -149,10 +150,14 @@ fn value_to_change(object: &InstallObject, message: &str) -> Option<&'static str
     Some(match object.kind {
         InstallKind::Deployment | InstallKind::Job => pod_value(object.kind, message),
         InstallKind::CustomResourceDefinition if object.name.ends_with(ENVOY_GATEWAY) => "`crds.enabled: false`",
-        InstallKind::CustomResourceDefinition => return None,
-        InstallKind::ValidatingAdmissionPolicy | InstallKind::ValidatingAdmissionPolicyBinding => {
+        InstallKind::ValidatingAdmissionPolicy | InstallKind::ValidatingAdmissionPolicyBinding
+            if object.name == SAFE_UPGRADES =>
+        {
             "`crds.gatewayAPI.safeUpgradePolicy.enabled: false`"
         }
+        InstallKind::CustomResourceDefinition
+        | InstallKind::ValidatingAdmissionPolicy
+        | InstallKind::ValidatingAdmissionPolicyBinding => return None,
         InstallKind::Namespace => "`createNamespace: false` (and create the namespace yourself)",
         _ if message.contains("label") => "`commonLabels`",
         InstallKind::RoleBinding if string_at(&object.content, "/subjects/0/kind") == "Group" => {

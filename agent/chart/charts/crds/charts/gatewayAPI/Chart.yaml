@@ -1,5 +1,5 @@
 apiVersion: v2
 name: gatewayAPI
-description: The CRDs of the Gateway API, which hack/package-chart.sh adds, and their admission policy
+description: The CRDs of the Gateway API, which hack/package-chart.sh adds, and their admission policies
 version: 0.0.0
-appVersion: v1.7.0
+appVersion: v1.7.1
