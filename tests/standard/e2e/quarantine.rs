@@ -1,6 +1,7 @@
 //! An object that causes a NACK is quarantined, and the other routes on its port still get updates.
 
 use gateway_tests::backend::EchoBackend;
+use gateway_tests::certificates::{TestCa, config_map, secret};
 use gateway_tests::client::get;
 use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
@@ -9,6 +10,7 @@ use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::ports;
 use gateway_tests::wait;
 
+use crate::tenants::unreadable;
 use crate::{GatewayFixture, policy};
 
 /// So many routes share the port.
@@ -398,4 +400,163 @@ spec:
     let resources = fixture.agent.translated().outcome.resources.clone();
     let quarantined: Vec<_> = resources.fleet_versions().map(|(_, object)| object.kind()).collect();
     assert_eq!(quarantined, ["ClientTrafficPolicy"]);
+}
+
+/// A patch that sets `path` in the Envoy secret `name`.
+fn secret_patch(name: &str, path: &str, value: &str) -> String {
+    format!(
+        "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyPatchPolicy
+metadata: {{name: by-hand, namespace: infra}}
+spec:
+  type: JSONPatch
+  targetRef: {{group: gateway.networking.k8s.io, kind: Gateway, name: edge}}
+  jsonPatches:
+  - type: type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.Secret
+    name: {name}
+    operation: {{op: add, path: {path}, value: {value}}}"
+    )
+}
+
+/// A request that needs four secrets: a certificate and a CA each for the listener and for the backend.
+struct MutualTls {
+    fixture: GatewayFixture,
+    authority: TestCa,
+    _backend: EchoBackend,
+}
+
+impl MutualTls {
+    async fn start() -> Self {
+        let authority = TestCa::new();
+        let backend = EchoBackend::start_tls("vault", &authority.certificate("vault.internal"), Some(&authority)).await;
+        let settings = "  tls:
+    frontend: {default: {validation: {caCertificateRefs: [{group: '', kind: ConfigMap, name: ca}]}}}
+    backend: {clientCertificateRef: {name: client}}
+  listeners:";
+        let listener = format!(
+            "HTTPS, port: {}, tls: {{certificateRefs: [{{name: server}}]}}",
+            ports::HTTPS
+        );
+        let gateway = GATEWAY
+            .replace("HTTP, port: 8080", &listener)
+            .replace("  listeners:", settings);
+        let policy = "apiVersion: gateway.networking.k8s.io/v1
+kind: BackendTLSPolicy
+metadata: {name: vault, namespace: shop}
+spec:
+  targetRefs: [{group: '', kind: Service, name: vault}]
+  validation: {hostname: vault.internal, caCertificateRefs: [{group: '', kind: ConfigMap, name: ca}]}";
+        let objects = [
+            policy,
+            &service("shop", "vault", &[("127.0.0.1", backend.port)]),
+            &http_route("vault", "  rules: [{backendRefs: [{name: vault, port: 80}]}]"),
+            &config_map("infra", "ca", &authority),
+            &config_map("shop", "ca", &authority),
+        ];
+        let started = Self {
+            fixture: GatewayFixture::with_gateway(&gateway, &objects).await,
+            authority,
+            _backend: backend,
+        };
+        started.write_certificates(None, &[]);
+        started.expect_serving().await;
+        started
+    }
+
+    /// Writes new certificates, of which Envoy rejects the one named `damaged`, in one file with `more`.
+    fn write_certificates(&self, damaged: Option<&str>, more: &[&str]) {
+        let [server, client] = ["server", "client"].map(|name| {
+            let pair = self.authority.certificate("shop.example.com");
+            secret(
+                "infra",
+                name,
+                &if damaged == Some(name) { unreadable(pair) } else { pair },
+            )
+        });
+        let documents = [&[server.as_str(), &client], more].concat();
+        self.fixture.agent.write("certificates.yaml", &documents);
+    }
+
+    async fn expect_serving(&self) {
+        let client = self.authority.certificate("user.example.com");
+        wait::until("a response of the backend", async || {
+            let config = self.authority.client_with_certificate(&client);
+            let response = get("shop.example.com/").over_tls(ports::HTTPS, config).await?;
+            anyhow::ensure!(response.status == 200, "{response:?}");
+            Ok(())
+        })
+        .await;
+    }
+
+    /// Waits until Envoy rejects nothing, and exactly these objects are quarantined.
+    async fn expect_quarantined(&self, expected: &[&str]) {
+        wait::until(&format!("the quarantine {expected:?}"), async || {
+            let resources = self.fixture.agent.translated().outcome.resources.clone();
+            let quarantined: Vec<String> = resources
+                .fleet_versions()
+                .map(|(_, object)| format!("{} {}", object.kind(), object.key()))
+                .collect();
+            let nacks = self.fixture.nacks();
+            anyhow::ensure!(quarantined == expected && nacks.is_empty(), "{quarantined:?} {nacks:?}");
+            Ok(())
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn patch_that_damages_a_certificate_ca_or_crl_is_quarantined_and_the_route_serves() {
+    const JUNK: &str = "{inline_string: junk}";
+    const CRL: &str = r#"{inline_string: "-----BEGIN X509 CRL-----\nanVuaw==\n-----END X509 CRL-----\n"}"#;
+    const CLIENT_CA: &str = "gateway/infra/edge/default/ca.crt";
+    let tls = MutualTls::start().await;
+    for (name, path, value) in [
+        ("infra/server", "/tls_certificate/certificate_chain", JUNK),
+        ("infra/server", "/tls_certificate/private_key", JUNK),
+        ("infra/client", "/tls_certificate/certificate_chain", JUNK),
+        ("infra/client", "/tls_certificate", "{}"),
+        (CLIENT_CA, "/validation_context/trusted_ca", JUNK),
+        (CLIENT_CA, "/validation_context/crl", CRL),
+        ("vault/shop-ca", "/validation_context/trusted_ca", JUNK),
+        ("vault/shop-ca", "/validation_context/crl", CRL),
+    ] {
+        // The certificates change too, so they are suspects.
+        tls.write_certificates(None, &[&secret_patch(name, path, value)]);
+        tls.expect_quarantined(&["EnvoyPatchPolicy infra/by-hand"]).await;
+        tls.expect_serving().await;
+        tls.write_certificates(None, &[]);
+        tls.expect_quarantined(&[]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rejected_certificate_is_quarantined_and_a_harmless_patch_of_it_is_not() {
+    let tls = MutualTls::start().await;
+    for name in ["server", "client"] {
+        let patch = secret_patch(
+            &format!("infra/{name}"),
+            "/tls_certificate/password",
+            "{inline_string: unused}",
+        );
+        tls.write_certificates(Some(name), &[&patch]);
+        tls.expect_quarantined(&[&format!("Secret infra/{name}")]).await;
+        tls.write_certificates(None, &[&patch]);
+        tls.expect_quarantined(&[]).await;
+        tls.expect_serving().await;
+    }
+}
+
+/// The search tries the backend's endpoints, which the quarantine has removed.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn policy_of_a_route_with_a_tls_backend_is_released_when_its_config_map_changes() {
+    let tls = MutualTls::start().await;
+    let write_policy = |script: &str| {
+        let policy = lua_policy(script).replace("name: lab", "name: vault");
+        tls.fixture.agent.write("lua.yaml", &[&policy]);
+    };
+    write_policy(REJECTED_SCRIPT);
+    tls.expect_quarantined(&["EnvoyExtensionPolicy shop/vault"]).await;
+    write_policy("function envoy_on_request(handle) end");
+    tls.expect_quarantined(&[]).await;
+    tls.expect_serving().await;
 }

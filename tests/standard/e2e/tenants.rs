@@ -178,7 +178,7 @@ async fn connections_of_other_tenants_survive_the_101st_filter_chain_and_the_rem
 }
 
 /// A certificate in an X.509 version that does not exist. Only Envoy checks that field.
-fn unreadable(pair: CertAndKey) -> CertAndKey {
+pub(crate) fn unreadable(pair: CertAndKey) -> CertAndKey {
     const VERSION_3: [u8; 5] = [0xa0, 0x03, 0x02, 0x01, 0x02];
     let mut der = pem::parse(&pair.certificate).expect("it is PEM").into_contents();
     let start = der.windows(VERSION_3.len()).position(|field| field == VERSION_3);

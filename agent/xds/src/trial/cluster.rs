@@ -25,6 +25,7 @@ const HEALTH_CHECKS: u32 = 8;
 const TRANSPORT_SOCKET: u32 = 24;
 const ALT_STAT_NAME: u32 = 28;
 const LOAD_ASSIGNMENT: u32 = 33;
+const TYPED_EXTENSION_PROTOCOL_OPTIONS: u32 = 36;
 const TRANSPORT_SOCKET_MATCHES: u32 = 43;
 
 /// All of `cluster`. Its health checks and its static endpoints are tried separately.
@@ -61,6 +62,8 @@ pub(super) fn of_endpoints(endpoints: &Resource, table: &XdsResources) -> Vec<Tr
         TRANSPORT_SOCKET,
         ALT_STAT_NAME,
         LOAD_ASSIGNMENT,
+        // Envoy rejects ALPN and HTTP/3 without the transport sockets.
+        TYPED_EXTENSION_PROTOCOL_OPTIONS,
         TRANSPORT_SOCKET_MATCHES,
     ];
     let mut configs = Vec::new();

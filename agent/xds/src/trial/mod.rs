@@ -174,6 +174,12 @@ fn message(error: &str) -> String {
     if let Some(start) = cause.rfind("Proto constraint validation failed") {
         cause = cause.get(start..).unwrap_or_default();
     }
+    // Other errors end with the message. Protobuf may print a link before it.
+    for start in ["goo.gle/debug", &format!("name: \"{NAME}\"")] {
+        if let Some((before, _)) = cause.split_once(start) {
+            cause = before.trim_end().trim_end_matches(':');
+        }
+    }
     with_usual_names(cause.trim_end()).into_owned()
 }
 
@@ -182,4 +188,21 @@ fn named(mut body: Vec<u8>) -> Resource {
     const NAME_FIELD: u32 = 1;
     put_field(&mut body, NAME_FIELD, NAME.as_bytes());
     Resource::new(NAME, body)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn message_omits_the_printed_trial_with_its_private_keys() {
+        for link in ["goo.gle/debugstr\n", ""] {
+            let error = format!(
+                "Error adding/updating cluster(s) {NAME}: ALPN configured for cluster {NAME} which has a non-ALPN \
+                 transport socket: {link}name: \"{NAME}\"\nprivate_key {{\n  inline_bytes: \"key\"\n}}\n"
+            );
+            let expected = format!("ALPN configured for cluster {NAME} which has a non-ALPN transport socket");
+            assert_eq!(message(&error), expected);
+        }
+    }
 }

@@ -61,10 +61,7 @@ pub(super) fn serving(secret: &Resource) -> Option<TransportSocket> {
 /// Default TLS settings for a cluster that trusts the CA certificates in `pem`.
 pub(super) fn trusting(pem: &str) -> TransportSocket {
     let validation = CertificateValidationContext {
-        trusted_ca: Some(DataSource {
-            specifier: Some(Specifier::InlineBytes(pem.as_bytes().to_vec())),
-            ..DataSource::default()
-        }),
+        trusted_ca: Some(inline_bytes(pem.as_bytes())),
         ..CertificateValidationContext::default()
     };
     let common = CommonTlsContext {
@@ -124,22 +121,31 @@ fn inline_validation(context: &CommonTlsContext, table: &XdsResources) -> Option
     }
 }
 
+/// The certificate that Envoy reads from the secret of `reference`. It is empty if a patch has changed the secret's type.
 fn certificate(reference: &SdsSecretConfig, table: &XdsResources) -> Option<TlsCertificate> {
-    match content(reference, table)? {
-        secret::Type::TlsCertificate(certificate) => Some(certificate),
-        _ => None,
+    let mut certificate = match decode(table.of(ResourceType::Secret).get(&reference.name)?) {
+        Some(secret::Type::TlsCertificate(certificate)) => certificate,
+        _ => TlsCertificate::default(),
+    };
+    // Envoy rejects a secret without content, but skips such an inline certificate.
+    if certificate.certificate_chain.is_none() && certificate.pkcs12.is_none() {
+        certificate.certificate_chain = Some(inline_bytes(&[]));
     }
+    Some(certificate)
 }
 
 fn validation(reference: &SdsSecretConfig, table: &XdsResources) -> Option<CertificateValidationContext> {
-    match content(reference, table)? {
-        secret::Type::ValidationContext(validation) => Some(validation),
-        _ => None,
+    match decode(table.of(ResourceType::Secret).get(&reference.name)?) {
+        Some(secret::Type::ValidationContext(validation)) => Some(validation),
+        _ => Some(CertificateValidationContext::default()),
     }
 }
 
-fn content(reference: &SdsSecretConfig, table: &XdsResources) -> Option<secret::Type> {
-    decode(table.of(ResourceType::Secret).get(&reference.name)?)
+fn inline_bytes(bytes: &[u8]) -> DataSource {
+    DataSource {
+        specifier: Some(Specifier::InlineBytes(bytes.to_vec())),
+        ..DataSource::default()
+    }
 }
 
 fn decode(secret: &Resource) -> Option<secret::Type> {

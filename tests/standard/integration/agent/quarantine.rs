@@ -1,5 +1,6 @@
 //! Objects that Envoy NACKs: the agent finds and quarantines them, and serves all others.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use gateway_tests::agent::Agent;
@@ -226,4 +227,47 @@ async fn nacked_envoy_proxy_change_keeps_its_previous_version() {
     agent.write("routes.yaml", &[&routes(["new"; 8])]);
     let after = proxy.until("the routes", |received| count(received, "new") == 8).await;
     assert!(logs(&after));
+}
+
+#[tokio::test]
+async fn repeated_search_that_explains_nothing_is_not_repeated_after_unrelated_changes() {
+    static TRIALS_OF_NEW_ROUTES: AtomicUsize = AtomicUsize::new(0);
+    let trials = || TRIALS_OF_NEW_ROUTES.load(Ordering::SeqCst);
+    let routes = |value| routes([value, value, "odd", value, value, value, value, value]);
+
+    let agent = Agent::start(&[GATEWAY]).await;
+    agent.write("routes.yaml", &[&routes("old")]);
+    // From the first trial of the new routes, it rejects all trials of routes, which alone have them inline.
+    let mut proxy = XdsClient::with_nack_rule(agent.xds(), "infra/edge", |resource| {
+        let is_trial = contains_text(resource, "\"routeConfig\"");
+        if is_trial && contains_text(resource, "\"new\"") {
+            TRIALS_OF_NEW_ROUTES.fetch_add(1, Ordering::SeqCst);
+        }
+        let rejects_trials = TRIALS_OF_NEW_ROUTES.load(Ordering::SeqCst) > 0;
+        (contains_text(resource, "\"odd\"") || (is_trial && rejects_trials)).then_some(NACK_MESSAGE)
+    });
+    proxy
+        .until("the quarantine", |received| count(received, "old") == 7)
+        .await;
+    agent.write("routes.yaml", &[&routes("new")]);
+    wait::until("the repeated search", async || {
+        if trials() > 0 { Ok(()) } else { Err("no trial") }
+    })
+    .await;
+
+    for number in 0..4 {
+        let name = format!("other{number}");
+        let gateway = format!(
+            "apiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {{name: {name}, namespace: infra}}\n\
+             spec: {{gatewayClassName: eg, listeners: [{{name: http, protocol: HTTP, port: 80}}]}}"
+        );
+        agent.write("other.yaml", &[&gateway]);
+        let status = "listeners: [{name: http}]";
+        agent.expect_status("Gateway", &format!("infra/{name}"), status).await;
+        // Longer than the shortest pause between two searches.
+        tokio::time::sleep(Duration::from_millis(750)).await;
+    }
+    assert_eq!(trials(), 1);
+    let resources = agent.translated().outcome.resources.clone();
+    assert_eq!(resources.fleet_versions().count(), 1);
 }

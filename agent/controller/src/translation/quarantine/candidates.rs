@@ -86,14 +86,13 @@ impl FleetObjects<'_> {
     /// The candidates, in order. Of `tls_objects`, they include those that are `rejected_alone`, and newer versions.
     pub(super) fn candidates(
         &self,
-        tls_objects: Vec<AnyObject>,
+        tls_objects: &[AnyObject],
         rejected_alone: impl Fn(&AnyObject) -> bool,
     ) -> Vec<CandidateObject> {
         let mut candidates = Vec::new();
         for object in tls_objects {
-            if rejected_alone(&object) || self.lifted_entry(&object).is_some() || self.other_version(&object).is_some()
-            {
-                candidates.push(self.candidate(object));
+            if rejected_alone(object) || self.lifted_entry(object).is_some() || self.other_version(object).is_some() {
+                candidates.push(self.candidate(object.clone()));
             }
         }
 

@@ -12,6 +12,7 @@ mod schedule;
 mod search;
 mod selections;
 pub mod store;
+mod tls_objects;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,16 +1,11 @@
 //! One search: finds the resources that a proxy rejects, tries their certificates and CAs alone, and bisects the rest.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gateway_agent_xds::trial::{NoReply, TrialResult, Trials};
-use gateway_api::any_object::AnyObject;
-use gateway_api::kinds::ObjectKind;
-use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_agent_xds::trial::{TrialResult, Trials};
 use gateway_pipeline::PipelineOutput;
 use gateway_resources::Resources;
-use gateway_translate::secrets::ca_bundle;
-use gateway_xds::PlainName;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -18,6 +13,7 @@ use super::bisection::{Bisection, ClosedPart, Culprits};
 use super::candidates::{AcceptedObjects, FleetObjects};
 use super::entry::{EntryId, QuarantinedObject, is_setting};
 use super::selections::{FleetTranslator, NoResult, ProxyJudge, ResourceId, entry, resource_id};
+use super::tls_objects::TlsObjects;
 use crate::translation::shared_cache::SharedCache;
 
 /// How many more rejected resources one bisection explains. A wrong policy on a Gateway can make Envoy reject thousands.
@@ -55,12 +51,21 @@ pub(super) struct QuarantineChange {
     pub(super) culprits: Vec<QuarantinedObject>,
 }
 
-/// Envoy's message for each certificate or CA that it rejects alone.
-type RejectedAlone = BTreeMap<(ObjectKind, ObjectKey), String>;
+/// The translation in which a search looks for culprits.
+struct SearchedTranslation<'s> {
+    translator: FleetTranslator<'s>,
+    resources: Resources,
+    /// The quarantine that it was made without.
+    lifted: &'s [QuarantinedObject],
+    outcome: PipelineOutput,
+    table: &'s XdsResources,
+    /// The table with that quarantine.
+    served: &'s XdsResources,
+}
 
 impl CulpritSearch {
     /// Runs the search on this thread. Also returns a fingerprint of what it tries.
-    pub(super) fn run(&self, mut trials: Trials) -> Result<(QuarantineChange, u64), NoResult> {
+    pub(super) fn run(&self, trials: Trials) -> Result<(QuarantineChange, u64), NoResult> {
         let translator = FleetTranslator {
             ir_key: &self.ir_key,
             config: &self.outcome.config,
@@ -79,12 +84,40 @@ impl CulpritSearch {
         let (outcome, snapshot) = translator.run(resources.clone())?;
         let table = snapshot.wire.without_slots();
 
-        let suspects = self.suspects(&served, &table);
-        let fingerprint = self.fingerprint(&suspects);
+        let fingerprint = self.fingerprint(&served, &table);
         if matches!(self.trigger, SearchTrigger::Retry { last } if last == Some(fingerprint)) {
             return Ok((QuarantineChange::default(), fingerprint));
         }
 
+        let searched = SearchedTranslation {
+            translator,
+            resources,
+            lifted,
+            outcome,
+            table: &table,
+            served: &served,
+        };
+        match self.find_culprits(searched, trials) {
+            Ok(change) => Ok((change, fingerprint)),
+            // The same trials would explain nothing the next time either.
+            Err(NoResult::Unexplained) => Ok((QuarantineChange::default(), fingerprint)),
+            Err(NoResult::NoReply) => Err(NoResult::NoReply),
+        }
+    }
+
+    fn find_culprits(
+        &self,
+        searched: SearchedTranslation<'_>,
+        mut trials: Trials,
+    ) -> Result<QuarantineChange, NoResult> {
+        let SearchedTranslation {
+            translator,
+            resources,
+            lifted,
+            outcome,
+            table,
+            served,
+        } = searched;
         // Objects that give the fleet no snapshot were not serving in it.
         let accepted = self.accepted.as_ref().and_then(|accepted| {
             let objects = accepted.of_fleet(&self.ir_key);
@@ -99,18 +132,18 @@ impl CulpritSearch {
             accepted,
             lifted,
         };
-        let may_be_tls = suspects
+        let may_be_tls = self
+            .suspects(served, table)
             .iter()
             .any(|(kind, _)| matches!(kind, ResourceType::Listener | ResourceType::Secret));
-        let (tls_objects, rejected_alone) = if may_be_tls {
-            try_tls_objects(&objects, &table, &mut trials)?
+        let tls_objects = if may_be_tls {
+            TlsObjects::try_alone(&objects, &translator, table, &mut trials)?
         } else {
-            Default::default()
+            TlsObjects::default()
         };
-        let error_alone = |object: &AnyObject| rejected_alone.get(&(object.row(), object.key()));
         let mut selections = ProxyJudge {
-            candidates: objects.candidates(tls_objects, |object| error_alone(object).is_some()),
-            names: all_resources(&table)
+            candidates: objects.candidates(&tls_objects.found, |object| tls_objects.error_of(object).is_some()),
+            names: all_resources(table)
                 .map(|(kind, resource)| resource_id(kind, &resource.name))
                 .collect(),
             targets: BTreeSet::new(),
@@ -127,11 +160,11 @@ impl CulpritSearch {
 
         let mut culprits = Culprits::new();
         for (index, candidate) in selections.candidates.iter().enumerate() {
-            if let Some(error) = error_alone(&candidate.object) {
+            if let Some(error) = tls_objects.error_of(&candidate.object) {
                 culprits.insert(index, (ClosedPart::Object, error.clone()));
             }
         }
-        self.bisect(&mut selections, &served, &mut culprits)?;
+        self.bisect(&mut selections, served, &mut culprits)?;
 
         let mut change = QuarantineChange::default();
         for (index, candidate) in selections.candidates.iter().enumerate() {
@@ -145,7 +178,7 @@ impl CulpritSearch {
             .map(QuarantinedObject::id)
             .filter(|id| !blamed.contains(id))
             .collect();
-        Ok((change, fingerprint))
+        Ok(change)
     }
 
     /// The resources of `table` that need a trial: those that the proxy has rejected, or else those that the quarantine
@@ -161,11 +194,18 @@ impl CulpritSearch {
         all_resources(table).filter(is_suspect).collect()
     }
 
-    fn fingerprint(&self, suspects: &[(ResourceType, &Resource)]) -> u64 {
+    fn fingerprint(&self, served: &XdsResources, table: &XdsResources) -> u64 {
         let mut hash = Xxh3::new();
         hash.update(self.node.as_bytes());
-        for (_, resource) in suspects {
+        for (kind, resource) in self.suspects(served, table) {
             hash.update(&resource.version.to_le_bytes());
+            // Its trial includes the secrets that it only names.
+            if matches!(
+                kind,
+                ResourceType::Listener | ResourceType::Cluster | ResourceType::Secret
+            ) {
+                hash.update(table.of(ResourceType::Secret).version_info().as_bytes());
+            }
         }
         for entry in &self.quarantined {
             hash.update(entry.key.to_string().as_bytes());
@@ -220,56 +260,4 @@ impl CulpritSearch {
 fn all_resources(table: &XdsResources) -> impl Iterator<Item = (ResourceType, &Resource)> {
     let kinds = ResourceType::ALL.into_iter();
     kinds.flat_map(|kind| table.of(kind).iter().map(move |resource| (kind, &**resource)))
-}
-
-/// The certificates in `table` and the CAs of its Gateways, and those of them that the proxy rejects alone.
-fn try_tls_objects(
-    objects: &FleetObjects<'_>,
-    table: &XdsResources,
-    trials: &mut Trials,
-) -> Result<(Vec<AnyObject>, RejectedAlone), NoReply> {
-    let secrets: Vec<&Resource> = table.of(ResourceType::Secret).iter().map(Arc::as_ref).collect();
-    // The resource of a certificate is named after its Secret.
-    let source = |secret: &Resource| {
-        let (namespace, name) = PlainName::of(&secret.name).as_str().split_once('/')?;
-        let secret = objects
-            .outcome
-            .resources
-            .secrets()
-            .get(&ObjectKey::new(namespace, name))?;
-        Some(AnyObject::Secret(Arc::clone(secret)))
-    };
-    let mut found: BTreeMap<_, _> = BTreeMap::new();
-    found.extend(
-        secrets
-            .iter()
-            .filter_map(|secret| source(secret))
-            .map(|object| ((object.row(), object.key()), object)),
-    );
-
-    let mut rejected = RejectedAlone::new();
-    for (secret, error) in trials.rejected_certificates(&secrets)? {
-        // A client certificate needn't be fit for a listener.
-        if let Some(object) = source(secret)
-            && trials.judge(ResourceType::Secret, secret, table)? != TrialResult::Accepted
-        {
-            rejected.insert((object.row(), object.key()), error);
-        }
-    }
-
-    for object in objects.gateway_tls_objects() {
-        let is_sent = |pem: &String| {
-            secrets
-                .iter()
-                .any(|secret| String::from_utf8_lossy(&secret.body).contains(pem.trim()))
-        };
-        let Some(pem) = ca_bundle(&object).filter(is_sent) else {
-            continue;
-        };
-        if let TrialResult::Rejected(error) = trials.judge_ca(&pem)? {
-            rejected.entry((object.row(), object.key())).or_insert(error);
-        }
-        found.insert((object.row(), object.key()), object);
-    }
-    Ok((found.into_values().collect(), rejected))
 }
