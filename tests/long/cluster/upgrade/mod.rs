@@ -58,9 +58,14 @@ pub(crate) async fn upgrade_from_a_release_keeps_quarantine_and_backup(cluster: 
         agent["spec"]
     );
     quarantine_is_in_effect(&cluster).await?;
-    let after = stored_data(&cluster).await?;
-    ensure!(after.0 == quarantine, "the quarantine changed: {:#?}", after.0);
-    ensure!(after.1 == backup, "the backup changed");
+    let expected = after_repeated_search(quarantine)?;
+    wait::within(WAIT_TIMEOUT, "the records of the repeated search", async || {
+        let (records, stored_backup) = stored_data(&cluster).await?;
+        ensure!(records == expected, "the quarantine is {records:#?}");
+        ensure!(stored_backup == backup, "the backup changed");
+        Ok(())
+    })
+    .await?;
     cluster.delete_namespace(NAMESPACE).await?;
     backup_is_restored(&cluster, &serde_json::from_str(&release)?).await?;
 
@@ -84,21 +89,44 @@ pub(crate) async fn upgrade_from_a_release_keeps_quarantine_and_backup(cluster: 
         .map(drop)
 }
 
-/// The records of the quarantine by their object, and the data of the backup. A new agent repeats its search, and
-/// stores that search's `field` and `message` under a key with the fleet.
+/// What the `records` of the release become. A new agent repeats its search, and stores that search's `field` and
+/// `message` under a key that ends with the hash of the fleet. All else stays.
+fn after_repeated_search(mut records: BTreeMap<String, Value>) -> anyhow::Result<BTreeMap<String, Value>> {
+    /// The XXH3 hash of `upgraded/edge`.
+    const FLEET: &str = "cc51bea7d3982664";
+    let mut rewritten = BTreeMap::new();
+    for (key, field, error) in [
+        (
+            "EnvoyPatchPolicy.4de92cf4cfa78273",
+            "spec.jsonPatches[0].operation.value.domains[0]",
+            "Only unique values for domains are permitted. Duplicate entry of domain upgraded.example.com in route \
+             upgraded/edge/http",
+        ),
+        (
+            "EnvoyProxy.eec95764d1b14e1f",
+            "",
+            "unable to open file '/missing/access.log': No such file or directory",
+        ),
+    ] {
+        let Some(Value::Object(mut record)) = records.remove(key) else {
+            anyhow::bail!("the fixture has no record {key}");
+        };
+        record.insert("field".to_owned(), field.into());
+        record.insert("message".to_owned(), format!("rejected by Envoy: {error}").into());
+        rewritten.insert(format!("{key}.{FLEET}"), Value::Object(record));
+    }
+    Ok(rewritten)
+}
+
+/// The records of the quarantine by their key, and the data of the backup.
 async fn stored_data(cluster: &Cluster) -> anyhow::Result<(BTreeMap<String, Value>, Value)> {
     let map = cluster
         .kubectl
         .get(&["configmap", REFUSED_CONFIG_MAP, "-n", CONTROL_PLANE])
         .await?;
     let mut records = BTreeMap::new();
-    for (_key, text) in map["data"].as_object().into_iter().flatten() {
-        let mut record: serde_json::Map<String, Value> = serde_json::from_str(text.as_str().unwrap_or_default())?;
-        record.remove("field").context("no field")?;
-        record.remove("message").context("no message")?;
-        let record = Value::Object(record);
-        let object = format!("{} {}/{}", record["kind"], record["namespace"], record["name"]);
-        ensure!(records.insert(object, record).is_none(), "an object has two records");
+    for (key, text) in map["data"].as_object().into_iter().flatten() {
+        records.insert(key.clone(), serde_json::from_str(text.as_str().unwrap_or_default())?);
     }
     let secret = cluster
         .kubectl
