@@ -4,19 +4,20 @@ use std::sync::Arc;
 
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
-use gateway_api::status;
 use gateway_findings::catalogue;
 use gateway_findings::problem::{LayerResult, Problem, Referent};
 use gateway_findings::report::{LayerName, Severity, Verdict};
 use gateway_findings::words::{count, list};
 use gateway_infra as infra;
 use gateway_ir::xds::Xds;
+use gateway_translate::backends::client_certificate::{self, UnusableCertificate};
+use gateway_translate::engine::view::{Attachments, TrackedResources};
 use gateway_translate::fleets::envoy_proxy;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_translate::parent::{Parent, ParentKind};
 
 use super::filter_slots;
-use crate::checks::{certificate, extensions};
+use crate::checks::{certificate, extensions, targets};
 use crate::facts::{ExplainContext, manifest_of, value_at};
 use crate::indexes::resource_sets;
 use crate::layers::attachment::conflict_problem;
@@ -114,31 +115,20 @@ pub(super) fn conflict_layer(
 
 /// The problem for the certificate that its proxies should present to backends.
 fn unusable_client_certificate(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Option<Problem> {
-    let resolved = status::find(&gateway_context.conditions, "ResolvedRefs")?;
-    if !matches!(
-        resolved.reason.as_str(),
-        "InvalidClientCertificateRef" | "RefNotPermitted"
-    ) {
+    let gateway = &gateway_context.gateway;
+    if gateway.spec.tls.is_none() || gateway_context.failed.is_some() {
         return None;
     }
-    let gateway = &gateway_context.gateway;
-    let key = gateway.key();
-    let reference = gateway
-        .spec
-        .tls
-        .as_ref()?
-        .backend
-        .as_ref()?
-        .client_certificate_ref
-        .as_ref()?;
-    let secret = ObjectKey::new(
-        reference.namespace.as_deref().unwrap_or(&key.namespace),
-        &reference.name,
-    );
-    let cause = format!("backends get no client certificate: {}", resolved.message);
+    // The Secret may be quarantined in this fleet.
+    let resources = context.outcome.resources.of_fleet(&gateway_context.ir_key);
+    let attachments = Attachments::default();
+    let view = TrackedResources::new(&resources, &attachments, &context.outcome.config);
+    let UnusableCertificate { secret, fault } = client_certificate::of_gateway(&view, gateway)?.err()?;
+
+    let cause = format!("backends get no client certificate: {fault}");
     let problem = catalogue::CLIENT_CERTIFICATE_UNUSABLE
-        .problem(context.subject("Gateway", &key), cause)
-        .at("spec.tls.backend.clientCertificateRef")
+        .problem(context.subject("Gateway", &gateway.key()), cause)
+        .at(fault.path.to_string())
         .fix(catalogue::CLIENT_CERTIFICATE_UNUSABLE.fix);
     Some(problem.referring_to(Referent::new("Secret", &secret)))
 }
@@ -352,6 +342,7 @@ fn ir_problems(context: &ExplainContext<'_>, gateway_context: &GatewayContext, p
     if parent.kind == ParentKind::Gateway {
         problems.extend(unusable_client_certificate(context, gateway_context));
         problems.extend(without_effect(context, gateway_context));
+        problems.extend(targets::frontend_problem(context, gateway_context));
         problems.extend(infra_faults(context, gateway_context));
         problems.extend(extensions::envoy_proxy_problems(context, gateway_context));
         problems.extend(weak_oidc_cookies(context, gateway_context));

@@ -6,6 +6,7 @@ use gateway_api::backend::tls::{AlpnProtocol, BackendTlsConfig};
 use gateway_api::config::Config;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_proxy::EnvoyProxy;
+use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::gateway_api::references::SecretObjectReference;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::kubernetes::secret::Secret;
@@ -13,13 +14,14 @@ use gateway_api::names::PROXY_SECRET;
 use gateway_ir::serialization::bytes::{Bytes, PrivateBytes};
 use gateway_ir::tls::{TlsCertificate, TlsConfig};
 
-use crate::attachment::kinds::ROUTE_GROUP;
 use crate::backends::Referrer;
 use crate::engine::view::TrackedResources;
 use crate::fleets::envoy_proxy::INVALID_PARAMETERS;
 use crate::reference_grants::{ReferenceFrom, ReferenceTo, permitted};
 use crate::secrets::certificates;
 use crate::secrets::sds::{self, SDS_SECRET_TYPE};
+
+const INVALID_CLIENT_CERTIFICATE_REF: &str = "InvalidClientCertificateRef";
 
 /// Why an EnvoyProxy's backend client certificate can't be used, worded to follow the EnvoyProxy's name. This makes TLS
 /// backends unreachable and affects nothing else.
@@ -36,66 +38,111 @@ pub fn fault_of_proxy<'a>(
     Some(Diagnostic::new(path, INVALID_PARAMETERS, fault))
 }
 
-/// The TLS settings shared by all backends of a Gateway: `Gateway.spec.tls.backend`, or else
-/// `EnvoyProxy.spec.backendTLS`.
+/// The TLS settings shared by all backends of a Gateway: `EnvoyProxy.spec.backendTLS`, whose client certificate
+/// `Gateway.spec.tls.backend.clientCertificateRef` replaces.
 ///
 /// # Errors
 /// The EnvoyProxy's certificate is missing. (A missing Gateway certificate is reported on the Gateway.)
 pub fn gateway_backend_tls(view: &TrackedResources<'_>, referrer: &Referrer<'_>) -> Result<TlsConfig, String> {
-    if let Some(gateway) = referrer.gateway
-        && let Some(tls) = &gateway.spec.tls
-        && let Some(backend_tls) = &tls.backend
-    {
-        let reference = backend_tls.client_certificate_ref.as_ref();
-        let certificate = reference.and_then(|reference| gateway_certificate(view, &gateway.key(), reference));
-        return Ok(TlsConfig {
-            client_certificates: certificate.into_iter().collect(),
-            ..TlsConfig::default()
-        });
-    }
-
+    let mut tls = TlsConfig::default();
+    let mut of_proxy = None;
     if let Some(proxy) = referrer.envoy_proxy
         && let Some(settings) = &proxy.spec.backend_tls
     {
-        return proxy_backend_tls(view, proxy, settings);
+        tls = proxy_parameters(settings);
+        of_proxy = settings
+            .client_certificate_ref
+            .as_ref()
+            .map(|reference| (proxy, reference));
     }
-    Ok(TlsConfig::default())
+
+    match referrer.gateway.and_then(|gateway| of_gateway(view, gateway)) {
+        Some(Ok(certificate)) => tls.client_certificates.push(certificate),
+        // Backends must not take the proxy for another client.
+        Some(Err(_)) => {}
+        None => {
+            if let Some((proxy, reference)) = of_proxy {
+                tls.client_certificates
+                    .push(referenced_by(view, &proxy.key(), reference)?);
+            }
+        }
+    }
+    Ok(tls)
 }
 
-/// The client certificate that a Gateway refers to; `None` if it isn't permitted or can't be used.
-fn gateway_certificate(
+/// Why `spec.tls.backend.clientCertificateRef` of a Gateway can't be used.
+#[derive(Clone, Debug, PartialEq)]
+pub struct UnusableCertificate {
+    /// The Secret that it names.
+    pub secret: ObjectKey,
+    /// The fault, with the reason of the Gateway's condition `ResolvedRefs`.
+    pub fault: Diagnostic,
+}
+
+/// The client certificate that a Gateway refers to; `None` if it refers to none.
+pub fn of_gateway(
     view: &TrackedResources<'_>,
-    gateway: &ObjectKey,
-    reference: &SecretObjectReference,
-) -> Option<TlsCertificate> {
-    let namespace = reference.namespace.as_deref().unwrap_or(&gateway.namespace);
+    gateway: &Gateway,
+) -> Option<Result<TlsCertificate, UnusableCertificate>> {
+    let backend = gateway.spec.tls.as_ref()?.backend.as_ref()?;
+    let SecretObjectReference {
+        group,
+        kind,
+        name,
+        namespace,
+    } = backend.client_certificate_ref.as_ref()?;
+    let gateway_namespace = gateway.key().namespace;
+    let namespace = namespace.as_deref().unwrap_or(&gateway_namespace);
+    let key = ObjectKey::new(namespace, name);
+    let unusable = |reason: &'static str, message: String| {
+        let path = FieldPath::field("clientCertificateRef")
+            .within("backend")
+            .within("tls")
+            .within("spec");
+        UnusableCertificate {
+            secret: key.clone(),
+            fault: Diagnostic::new(path, reason, message),
+        }
+    };
+
+    let group = group.as_deref().unwrap_or_default();
+    let kind = kind.as_deref().unwrap_or(Secret::KIND);
+    if kind != Secret::KIND || !group.is_empty() {
+        let message =
+            format!("{group}/{kind} is not supported as a certificate reference; refer to a Secret of the core group");
+        return Some(Err(unusable(INVALID_CLIENT_CERTIFICATE_REF, message)));
+    }
+
     let from = ReferenceFrom {
-        group: ROUTE_GROUP,
-        kind: "Gateway",
-        namespace: &gateway.namespace,
+        group: Gateway::GROUP,
+        kind: Gateway::KIND,
+        namespace: &gateway_namespace,
     };
     let to = ReferenceTo {
-        group: "",
-        kind: "Secret",
+        group,
+        kind,
         namespace,
-        name: &reference.name,
+        name,
     };
     if !permitted(view, from, to) {
-        return None;
+        let message = format!(
+            "Secret {key} is in another namespace; a ReferenceGrant in {namespace} must allow Gateways in \
+             {gateway_namespace} to refer to it"
+        );
+        return Some(Err(unusable("RefNotPermitted", message)));
     }
 
-    let key = ObjectKey::new(namespace, &reference.name);
-    certificate(&key, view.secret(&key), view.config()).ok()
+    let result = match view.secret(&key) {
+        None => Err(format!("there is no Secret {key}; create it or correct the reference")),
+        secret => certificate(&key, secret, view.config()),
+    };
+    Some(result.map_err(|message| unusable(INVALID_CLIENT_CERTIFICATE_REF, message)))
 }
 
-/// Translates `spec.backendTLS` of an EnvoyProxy.
-fn proxy_backend_tls(
-    view: &TrackedResources<'_>,
-    proxy: &EnvoyProxy,
-    settings: &BackendTlsConfig,
-) -> Result<TlsConfig, String> {
+/// Translates `spec.backendTLS` of an EnvoyProxy, without its client certificate.
+fn proxy_parameters(settings: &BackendTlsConfig) -> TlsConfig {
     let BackendTlsConfig {
-        client_certificate_ref,
+        client_certificate_ref: _,
         min_version,
         max_version,
         ciphers,
@@ -104,12 +151,7 @@ fn proxy_backend_tls(
         alpn_protocols,
         fingerprints: _,
     } = settings;
-    let client_certificates = match client_certificate_ref {
-        Some(reference) => vec![referenced_by(view, &proxy.key(), reference)?],
-        None => Vec::new(),
-    };
-    Ok(TlsConfig {
-        client_certificates,
+    TlsConfig {
         min_version: min_version.clone(),
         max_version: max_version.clone(),
         ciphers: ciphers.clone(),
@@ -117,7 +159,7 @@ fn proxy_backend_tls(
         signature_algorithms: signature_algorithms.clone(),
         alpn_protocols: alpn_protocols.as_deref().map(alpn_names),
         ..TlsConfig::default()
-    })
+    }
 }
 
 /// The ALPN protocol names. An empty list is meaningful: it disables ALPN.

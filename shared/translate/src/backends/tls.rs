@@ -1,13 +1,14 @@
 //! Upstream TLS: how a backend's certificate is validated, and which client certificate the proxy presents.
 //!
 //! Both a BackendTLSPolicy and a Backend can configure validation; if both do, the policy takes precedence. TLS
-//! parameters come from the Backend, or else from the settings for all backends in the Gateway or its EnvoyProxy.
+//! parameters come from the Backend, or else from the EnvoyProxy's settings for all backends.
 
 use gateway_api::backend::Backend;
 use gateway_api::backend::tls::{BackendTlsSettings, TlsVersion, WellKnownCaCertificatesType};
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::raw_object::TargetKind;
+use gateway_ir::destination::AppProtocol;
 use gateway_ir::tls::{TlsConfig, TlsUpstreamConfig};
 
 use crate::backends::client_certificate;
@@ -27,6 +28,19 @@ use crate::tls_parameters;
 /// The configured TLS can't be set up, so no traffic may be sent to the backend. The path is relative to the
 /// backendRef.
 pub fn tls(
+    view: &TrackedResources<'_>,
+    referrer: &Referrer<'_>,
+    found: ResolvedBackend<'_>,
+    port: Option<i32>,
+) -> Result<Option<TlsUpstreamConfig>, RouteFault> {
+    match configured_tls(view, referrer, found, port) {
+        // No TLS setting encrypts datagrams, so none can stop them. The object that has the setting reports its fault.
+        Err(_) if referrer.speaks == AppProtocol::Udp => Ok(None),
+        configured => configured,
+    }
+}
+
+fn configured_tls(
     view: &TrackedResources<'_>,
     referrer: &Referrer<'_>,
     found: ResolvedBackend<'_>,
@@ -88,12 +102,7 @@ fn policy_validation(
         port,
     };
     check_policy_ports(view, referrer, &target, found);
-    let validation = backend_tls::validation(view, referrer, &target);
-    if referrer.from.kind == "UDPRoute" {
-        // A valid policy doesn't encrypt datagrams either.
-        return Ok(validation.unwrap_or_default());
-    }
-    validation.map_err(|UnenforceablePolicy { policy, fault }| {
+    backend_tls::validation(view, referrer, &target).map_err(|UnenforceablePolicy { policy, fault }| {
         let message = format!("{policy} has invalid TLS settings, so no traffic is sent to the backend: {fault}");
         let route_fault = RouteFault::reference(FieldPath::field("name"), reason::INVALID_BACKEND_TLS, message);
         route_fault.with_origin(policy.kind.names().kind, &policy.key, fault.path)

@@ -49,7 +49,7 @@ pub struct UnenforceablePolicy {
 }
 
 /// The TLS settings of the policy that applies to a backend; `None` if it has no policy. Records decisions in `view`,
-/// for that policy and for those that lose a conflict with it.
+/// for that policy and for those that lose a conflict about the port or the backend.
 ///
 /// # Errors
 /// The policy can't be enforced.
@@ -58,17 +58,33 @@ pub fn validation(
     referrer: &Referrer<'_>,
     target: &BackendTlsTarget<'_>,
 ) -> Result<Option<TlsUpstreamConfig>, UnenforceablePolicy> {
-    let attached = attached_tls_policies(view, target.kind, target.key);
-    let Some(&AttachedPolicy { policy, section }) = most_specific(&attached, target) else {
+    let mut on_port = Vec::new();
+    let mut on_backend = Vec::new();
+    for AttachedPolicy { policy, section } in attached_tls_policies(view, target.kind, target.key) {
+        match section {
+            Some(section) if target.is_at(section) => on_port.push(policy),
+            Some(_) => {}
+            None => on_backend.push(policy),
+        }
+    }
+    let Some(&policy) = on_port.first().or(on_backend.first()) else {
         return Ok(None);
     };
 
-    for rival in &attached {
-        if rival.section == section && rival.policy.id != policy.id {
-            let path = FieldPath::field("targetRefs").within("spec");
-            let message = format!("{} is older and has the same target", policy.id);
-            let fault = Diagnostic::new(path, reason::CONFLICTED, message);
-            record_fault(view, referrer, rival.policy, fault);
+    // A policy on the port doesn't end a conflict about the whole backend.
+    for rivals in [&on_port, &on_backend] {
+        let Some(oldest) = rivals.first() else { continue };
+        for rival in rivals {
+            if rival.id != oldest.id && rival.id != policy.id {
+                let path = FieldPath::field("targetRefs").within("spec");
+                let message = format!("{} is older and has the same target", oldest.id);
+                record_fault(
+                    view,
+                    referrer,
+                    rival,
+                    Diagnostic::new(path, reason::CONFLICTED, message),
+                );
+            }
         }
     }
 
@@ -135,17 +151,6 @@ fn attached_tls_policies<'a>(
     let mut attached = attached_by_name(view, kind, key);
     attached.retain(|found| found.policy.id.kind == RawKind::BackendTlsPolicy);
     attached
-}
-
-/// The oldest policy on the target's port, or else the oldest on the whole backend.
-fn most_specific<'p, 'a>(
-    attached: &'p [AttachedPolicy<'a>],
-    target: &BackendTlsTarget<'_>,
-) -> Option<&'p AttachedPolicy<'a>> {
-    let on_port = attached
-        .iter()
-        .find(|candidate| candidate.section.is_some_and(|section| target.is_at(section)));
-    on_port.or_else(|| attached.iter().find(|candidate| candidate.section.is_none()))
 }
 
 /// Records that `policy` has `fault` for `referrer`.

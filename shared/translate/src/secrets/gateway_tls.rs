@@ -1,19 +1,13 @@
 //! `Gateway.spec.tls` as a whole: client validation, the client certificate for backends, and the Gateway conditions
 //! about their references.
 
-use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::gateway_api::gateway::Gateway;
-use gateway_api::gateway_api::references::SecretObjectReference;
 use gateway_api::kubernetes::condition::Condition;
-use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::status;
 
-use super::certificates;
 use super::frontend_validation::{self, FrontendValidation};
+use crate::backends::client_certificate::{self, UnusableCertificate};
 use crate::engine::view::TrackedResources;
-use crate::reference_grants::{ReferenceFrom, ReferenceTo, permitted};
-
-const INVALID_CLIENT_CERTIFICATE_REF: &str = "InvalidClientCertificateRef";
 
 /// The translated `spec.tls` of a Gateway.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -26,17 +20,11 @@ pub(crate) struct GatewayTls {
 
 /// Reads `spec.tls` of a Gateway.
 pub(crate) fn read(view: &TrackedResources<'_>, gateway: &Gateway) -> GatewayTls {
-    let Some(tls) = &gateway.spec.tls else {
+    if gateway.spec.tls.is_none() {
         return GatewayTls::default();
-    };
+    }
     let frontend = frontend_validation::read(view, gateway);
-    let backend_fault = if let Some(backend) = &tls.backend
-        && let Some(reference) = &backend.client_certificate_ref
-    {
-        client_certificate_fault(view, gateway, reference)
-    } else {
-        None
-    };
+    let client_certificate = client_certificate::of_gateway(view, gateway);
 
     let generation = gateway.metadata.generation;
     let mut conditions = Vec::new();
@@ -49,7 +37,7 @@ pub(crate) fn read(view: &TrackedResources<'_>, gateway: &Gateway) -> GatewayTls
         ));
     }
 
-    let resolved_refs = if let Some(fault) = backend_fault {
+    let resolved_refs = if let Some(Err(UnusableCertificate { secret: _, fault })) = client_certificate {
         status::false_condition("ResolvedRefs", fault.reason, fault.to_string(), generation)
     } else if let Some(fault) = frontend.faults().last() {
         status::false_condition("ResolvedRefs", "InvalidParameters", fault.to_string(), generation)
@@ -59,76 +47,6 @@ pub(crate) fn read(view: &TrackedResources<'_>, gateway: &Gateway) -> GatewayTls
     };
     conditions.push(resolved_refs);
     GatewayTls { frontend, conditions }
-}
-
-/// Why the client certificate for backends can't be used.
-fn client_certificate_fault(
-    view: &TrackedResources<'_>,
-    gateway: &Gateway,
-    reference: &SecretObjectReference,
-) -> Option<Diagnostic> {
-    let SecretObjectReference {
-        group,
-        kind,
-        name,
-        namespace,
-    } = reference;
-    let group = group.as_deref().unwrap_or_default();
-    let kind = kind.as_deref().unwrap_or("Secret");
-    if kind != "Secret" || !group.is_empty() {
-        let message =
-            format!("{group}/{kind} is not supported as a certificate reference; refer to a Secret of the core group");
-        return Some(reference_fault(INVALID_CLIENT_CERTIFICATE_REF, message));
-    }
-
-    let gateway_namespace = gateway.key().namespace;
-    let namespace = namespace.as_deref().unwrap_or(&gateway_namespace);
-    let from = ReferenceFrom {
-        group: Gateway::GROUP,
-        kind: Gateway::KIND,
-        namespace: &gateway_namespace,
-    };
-    let to = ReferenceTo {
-        group,
-        kind,
-        namespace,
-        name,
-    };
-    if !permitted(view, from, to) {
-        let message = format!(
-            "Secret {namespace}/{name} is in another namespace; a ReferenceGrant in {namespace} must allow Gateways \
-             in {gateway_namespace} to refer to it"
-        );
-        return Some(reference_fault("RefNotPermitted", message));
-    }
-
-    secret_fault(view, &ObjectKey::new(namespace, name))
-}
-
-/// The fault for a Secret that doesn't exist, or that lacks a valid certificate and key.
-fn secret_fault(view: &TrackedResources<'_>, key: &ObjectKey) -> Option<Diagnostic> {
-    let Some(secret) = view.secret(key) else {
-        let message = format!("there is no Secret {key}; create it or correct the reference");
-        return Some(reference_fault(INVALID_CLIENT_CERTIFICATE_REF, message));
-    };
-    for entry in ["tls.crt", "tls.key"] {
-        if secret.value(entry).is_none() {
-            let message = format!("Secret {key} has no {entry}");
-            return Some(reference_fault(INVALID_CLIENT_CERTIFICATE_REF, message));
-        }
-    }
-    let error = certificates::check_for_client(secret).err()?;
-    let message = format!("Secret {key}: {}", error.message);
-    Some(reference_fault(INVALID_CLIENT_CERTIFICATE_REF, message))
-}
-
-/// A fault of `spec.tls.backend.clientCertificateRef`.
-fn reference_fault(reason: &'static str, message: String) -> Diagnostic {
-    let path = FieldPath::field("clientCertificateRef")
-        .within("backend")
-        .within("tls")
-        .within("spec");
-    Diagnostic::new(path, reason, message)
 }
 
 #[cfg(test)]
@@ -157,11 +75,11 @@ mod tests {
     fn invalid_backend_client_certificate_ref_sets_resolved_refs_reason() {
         assert_eq!(
             resolved_refs(r#"{"name":"c"}"#).as_deref(),
-            Some(INVALID_CLIENT_CERTIFICATE_REF)
+            Some("InvalidClientCertificateRef")
         );
         assert_eq!(
             resolved_refs(r#"{"name":"c","kind":"Service"}"#).as_deref(),
-            Some(INVALID_CLIENT_CERTIFICATE_REF)
+            Some("InvalidClientCertificateRef")
         );
         assert_eq!(
             resolved_refs(r#"{"name":"c","namespace":"other"}"#).as_deref(),
