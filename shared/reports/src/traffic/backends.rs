@@ -1,6 +1,7 @@
 //! Problems for requests that fail at a backend: its own errors, connections, protocols and health.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use gateway_api::raw_object::RawKind;
 use gateway_evidence::cause::Cause;
@@ -540,8 +541,8 @@ fn protocol_mismatch(
 
 /// The problem for a backend without a healthy endpoint. `endpoints` is how many Envoy has, if that is known.
 pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting], endpoints: Option<usize>) -> Problem {
-    let active_check = health_check_setting(rule, "active");
-    let passive_check = health_check_setting(rule, "passive");
+    let active_check = health_check_setting(rule, settings, "active");
+    let passive_check = health_check_setting(rule, settings, "passive");
     let backends: Vec<RuleBackend<'_>> = settings
         .iter()
         .filter_map(|setting| RuleBackend::from_setting(rule.context, setting))
@@ -591,9 +592,9 @@ pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting],
     }
 }
 
-/// A `field` within `spec.healthCheck` of the rule's BackendTrafficPolicy.
-fn health_check_setting(rule: &ServedRule<'_>, field: &str) -> Option<Setting> {
-    rule.setting(RawKind::BackendTrafficPolicy, &format!("spec.healthCheck.{field}"))
+/// A `field` within `spec.healthCheck` of the BackendTrafficPolicy that applies to the backends with these `settings`.
+fn health_check_setting(rule: &ServedRule<'_>, settings: &[&DestinationSetting], field: &str) -> Option<Setting> {
+    rule.backend_setting(settings, &format!("spec.healthCheck.{field}"))
 }
 
 /// Whether the backends have endpoints, and none of them is ready.
@@ -609,12 +610,14 @@ fn failed_health_check(
     check: Setting,
     names: &str,
 ) -> Problem {
-    let (description, path) = match health_check_setting(rule, "active.http.path") {
+    // With merged policies, the path may be in another one than the rest of the check.
+    let (description, object, path) = match health_check_setting(rule, settings, "active.http.path") {
         Some(http_path) => (
             format!("the health check of {}", http_path.value_text()),
+            http_path.object,
             http_path.path,
         ),
-        None => ("the active health check".to_owned(), check.path),
+        None => ("the active health check".to_owned(), check.object, check.path),
     };
     let mut cause = format!("{description} fails at every endpoint of {names}");
     if let Some(probe) = probe(rule.context, settings.iter().flat_map(|setting| addresses(setting)))
@@ -623,18 +626,23 @@ fn failed_health_check(
         cause = format!("{cause}: it gets {result}");
     }
 
-    let fields = match health_check_setting(rule, "active.http.hostname") {
+    let hostname = health_check_setting(rule, settings, "active.http.hostname");
+    let fields = match &hostname {
         Some(hostname) => format!("`{path}` or `hostname` ({})", hostname.value_text()),
         None => format!("`{path}`"),
     };
-    let fix = format!(
-        "correct {fields} of {}, or make the application pass the check",
-        check.object
-    );
-    let mut problem = catalogue::NO_HEALTHY_ENDPOINT.problem(check.object, cause).at(path);
-    if let Some(rewrite) = filter_setting(rule, "urlRewrite.hostname")
-        && let Some(http) = health_check_setting(rule, "active.http")
-        && http.value.get("hostname").is_none()
+    let fix = format!("correct {fields} of {object}, or make the application pass the check");
+    let mut problem = catalogue::NO_HEALTHY_ENDPOINT.problem(object, cause).at(path);
+    // A DNS name in the rule's own cluster is checked with the rewritten Host.
+    let follows_rewrite = rule.shared_clusters_of(settings).is_empty()
+        && settings
+            .iter()
+            .flat_map(|setting| &setting.endpoints)
+            .all(is_unnamed_dns_endpoint);
+    if hostname.is_none()
+        && !follows_rewrite
+        && let Some(rewrite) = filter_setting(rule, "urlRewrite.hostname")
+        && let Some(http) = health_check_setting(rule, settings, "active.http")
     {
         let host = rewrite.value_text();
         problem.cause = format!("{}; its Host isn't {host}, as that of requests is", problem.cause);
@@ -645,6 +653,11 @@ fn failed_health_check(
         ));
     }
     problem.fix(fix)
+}
+
+/// Whether `endpoint` is a DNS name without a `hostname`.
+fn is_unnamed_dns_endpoint(endpoint: &DestinationEndpoint) -> bool {
+    endpoint.hostname.is_none() && endpoint.path.is_none() && endpoint.host.parse::<IpAddr>().is_err()
 }
 
 /// The problem for a passive health `check` that has ejected every endpoint of the backends with these `names`.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use gateway_evidence::cause::Cause;
 use gateway_evidence::requests::{OutcomeGroup, RuleId, RuleRequests};
+use gateway_ir::destination::DestinationSetting;
 
 use super::down::without_healthy_endpoints;
 use super::layer4::tcp;
@@ -35,8 +36,8 @@ pub fn endpoints_to_probe(context: &ExplainContext<'_>) -> BTreeMap<String, Opti
     }
 
     for (rule, settings) in without_healthy_endpoints(context) {
-        let plain_backends = settings.into_iter().filter(|setting| setting.tls.is_none());
-        if let Some(request) = health_request(&rule)
+        let plain_backends = settings.iter().copied().filter(|setting| setting.tls.is_none());
+        if let Some(request) = health_request(&rule, &settings)
             && let Some(address) = plain_backends.flat_map(addresses).next()
         {
             probes.insert(address, Some(request));
@@ -75,17 +76,13 @@ fn may_be_wrong_protocol(requests: &RuleRequests, responses: &OutcomeGroup) -> b
     }
 }
 
-/// The rule's active HTTP health check, if Envoy sends it to the endpoints' own port.
-fn health_request(rule: &ServedRule<'_>) -> Option<HealthRequest> {
-    let check = rule
-        .ir
-        .traffic
-        .as_ref()?
-        .cluster
-        .health_check
-        .as_ref()?
-        .active
-        .as_ref()?;
+/// The active HTTP health check of these `backends` of the rule, if Envoy sends it to the endpoints' own port.
+fn health_request(rule: &ServedRule<'_>, backends: &[&DestinationSetting]) -> Option<HealthRequest> {
+    let traffic = match rule.shared_clusters_of(backends).first() {
+        Some(shared) => shared.traffic.as_ref()?,
+        None => &rule.ir.traffic.as_ref()?.cluster,
+    };
+    let check = traffic.health_check.as_ref()?.active.as_ref()?;
     if check.overrides.is_some() {
         return None;
     }

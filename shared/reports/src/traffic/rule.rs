@@ -12,7 +12,7 @@ use gateway_findings::fix::flow_yaml;
 use gateway_findings::fix::proposal::ProposedFix;
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::ReportedObject;
-use gateway_ir::destination::DestinationSetting;
+use gateway_ir::destination::{BackendCluster, DestinationSetting};
 use gateway_ir::metadata::ResourceMetadata;
 use gateway_ir::route::http::HttpRoute;
 use gateway_translate::decision::{ListenerDecision, ParentDecision, ParentOutcome, RouteFragment};
@@ -295,37 +295,60 @@ impl<'f> ServedRule<'f> {
         objects
     }
 
-    /// The policies of `kind` on the backends whose shared clusters the rule uses.
-    fn policies_of_backends(&self, kind: RawKind) -> Vec<RawId> {
-        let Some(destination) = &self.ir.destination else {
-            return Vec::new();
-        };
-        let mut ids = Vec::new();
-        for reference in &destination.backend_cluster_refs {
-            let cluster = self
-                .listener
-                .clusters
-                .iter()
-                .find(|cluster| cluster.name == reference.name);
-            let Some(metadata) = cluster.and_then(|cluster| cluster.metadata.as_ref()) else {
-                continue;
-            };
+    /// The shared clusters that the rule uses.
+    fn shared_clusters(&self) -> Vec<&'f BackendCluster> {
+        let mut used = Vec::new();
+        for reference in self
+            .ir
+            .destination
+            .iter()
+            .flat_map(|destination| &destination.backend_cluster_refs)
+        {
+            let mut clusters = self.listener.clusters.iter();
+            if let Some(cluster) = clusters.find(|cluster| cluster.name == reference.name) {
+                used.push(&**cluster);
+            }
+        }
+        used
+    }
+
+    /// The shared clusters of these `backends` of the rule.
+    pub(super) fn shared_clusters_of(&self, backends: &[&DestinationSetting]) -> Vec<&'f BackendCluster> {
+        let mut clusters = self.shared_clusters();
+        clusters.retain(|cluster| {
+            cluster
+                .setting
+                .as_ref()
+                .is_some_and(|setting| backends.contains(&setting))
+        });
+        clusters
+    }
+
+    /// The field at `path` of the most specific policy of `kind` that sets it.
+    pub fn setting(&self, kind: RawKind, path: &str) -> Option<Setting> {
+        self.setting_with(&self.shared_clusters(), kind, path)
+    }
+
+    /// Like [`Self::setting`] for a BackendTrafficPolicy, without the policies on other backends than these.
+    pub(super) fn backend_setting(&self, backends: &[&DestinationSetting], path: &str) -> Option<Setting> {
+        self.setting_with(&self.shared_clusters_of(backends), RawKind::BackendTrafficPolicy, path)
+    }
+
+    /// The field at `path` of a policy on the backend of one of `clusters`, or else of a policy of the rule.
+    fn setting_with(&self, clusters: &[&BackendCluster], kind: RawKind, path: &str) -> Option<Setting> {
+        let path_in_spec = path.strip_prefix("spec.")?;
+        let mut of_backends = Vec::new();
+        for metadata in clusters.iter().filter_map(|cluster| cluster.metadata.as_ref()) {
             for policy in metadata
                 .policies
                 .iter()
                 .filter(|policy| policy.kind == kind.names().kind)
             {
                 let key = ObjectKey::new(&policy.namespace, &policy.name);
-                ids.push(RawId { kind, key });
+                of_backends.push(RawId { kind, key });
             }
         }
-        ids
-    }
-
-    /// The field at `path` of the most specific policy of `kind` that sets it.
-    pub fn setting(&self, kind: RawKind, path: &str) -> Option<Setting> {
-        let path_in_spec = path.strip_prefix("spec.")?;
-        for id in self.policies_of_backends(kind).into_iter().chain(self.policies(kind)) {
+        for id in of_backends.into_iter().chain(self.policies(kind)) {
             if let Some(policy) = self.context.outcome.resources.raw_objects().with_id(&id)
                 && let Some(value) = value_at(&applied_spec(policy, self.left_out()), path_in_spec)
             {

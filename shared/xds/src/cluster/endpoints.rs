@@ -7,6 +7,7 @@ use gateway_ir::destination::{DestinationEndpoint, DestinationSetting};
 use gateway_ir::traffic::health_check::HealthCheck;
 use gateway_ir::traffic::load_balancer::{LoadBalancer, WeightedZoneConfig};
 
+use super::source::RequestHost;
 use crate::message::address::{pipe, socket};
 use crate::message::encode::{encode, put_field};
 use crate::message::metadata::{MetadataOwner, with_metadata};
@@ -28,6 +29,7 @@ pub(crate) fn load_assignment(
     settings: &[DestinationSetting],
     health_check: Option<&HealthCheck>,
     load_balancer: Option<&LoadBalancer>,
+    request_host: RequestHost<'_>,
 ) -> Result<Vec<u8>, BuildError> {
     let weighted_zones: &[WeightedZoneConfig] = match load_balancer {
         Some(balancer) => &balancer.weighted_zones,
@@ -40,7 +42,15 @@ pub(crate) fn load_assignment(
     for (index, setting) in settings.iter().enumerate() {
         let has_tls = setting.tls.is_some();
         let marker = has_tls.then(|| transport_socket_marker(&transport_socket_name(name, index)));
-        let build_endpoint = |source: &DestinationEndpoint| lb_endpoint(source, marker.clone(), health_check);
+        let own_rewrite = setting
+            .filters
+            .as_ref()
+            .and_then(|filters| filters.url_rewrite.as_deref());
+        let request_host = request_host.after(own_rewrite);
+        let build_endpoint = |source: &DestinationEndpoint| {
+            let checked_as = health_check.and_then(|check| health_check_config(check, source, request_host));
+            lb_endpoint(source, marker.clone(), checked_as)
+        };
 
         let groups_by_zone = !weighted_zones.is_empty() || prefers_local_zone || setting.prefer_local.is_some();
         if groups_by_zone {
@@ -146,7 +156,7 @@ fn locality_weight(weight: u32) -> Result<u32, BuildError> {
 pub(crate) fn lb_endpoint(
     source: &DestinationEndpoint,
     marker: Option<core::Metadata>,
-    health_check: Option<&HealthCheck>,
+    health_check_config: Option<HealthCheckConfig>,
 ) -> Result<LbEndpoint, BuildError> {
     let address = match &source.path {
         Some(path) => pipe(path)?,
@@ -165,7 +175,7 @@ pub(crate) fn lb_endpoint(
         host_identifier: Some(HostIdentifier::Endpoint(Endpoint {
             hostname: hostname.to_owned(),
             address: Some(address),
-            health_check_config: health_check.and_then(|check| health_check_config(check, source)),
+            health_check_config,
             ..Endpoint::default()
         })),
         load_balancing_weight: Some(uint32(1)),
@@ -183,8 +193,26 @@ fn hostname_of(source: &DestinationEndpoint) -> &str {
     name.trim_end_matches('.')
 }
 
-/// The endpoint's health check overrides: its own hostname, unless the check sets a host, and a different port.
-fn health_check_config(check: &HealthCheck, source: &DestinationEndpoint) -> Option<HealthCheckConfig> {
+/// The host with which an endpoint is checked: its `hostname`, or else for a DNS name the Host of its requests. It is empty
+/// for the cluster's default.
+fn checked_host<'a>(source: &'a DestinationEndpoint, request_host: RequestHost<'a>) -> &'a str {
+    let own = hostname_of(source);
+    if source.hostname.is_some() || own.is_empty() {
+        return own;
+    }
+    match request_host {
+        RequestHost::OfRoute => "",
+        RequestHost::Rewritten(name) => name,
+        RequestHost::Varying => own,
+    }
+}
+
+/// The endpoint's health check overrides: its host, unless the check sets one, and a different port.
+fn health_check_config(
+    check: &HealthCheck,
+    source: &DestinationEndpoint,
+    request_host: RequestHost<'_>,
+) -> Option<HealthCheckConfig> {
     let active = check.active.as_ref()?;
     let sets_http_host = active
         .http
@@ -195,7 +223,7 @@ fn health_check_config(check: &HealthCheck, source: &DestinationEndpoint) -> Opt
     let hostname = if sets_http_host || sets_grpc_authority || needs_no_host {
         ""
     } else {
-        hostname_of(source)
+        checked_host(source, request_host)
     };
     let port = active.overrides.as_ref().map(|overrides| overrides.port);
 
@@ -235,30 +263,33 @@ mod tests {
     }
 
     #[test]
-    fn dns_name_is_the_host_of_health_checks_and_keeps_its_trailing_dot_only_in_the_address() {
-        let check = HealthCheck {
-            active: Some(Default::default()),
-            ..HealthCheck::default()
-        };
-        for (host, hostname, checked_host) in [
-            ("app.internal", "", Some("app.internal")),
-            ("app.internal.", "app.internal", Some("app.internal")),
-            ("10.0.0.1", "", None),
+    fn dns_name_keeps_its_trailing_dot_only_in_the_address() {
+        for (host, hostname, checked) in [
+            ("app.internal", "", "app.internal"),
+            ("app.internal.", "app.internal", "app.internal"),
+            ("10.0.0.1", "", ""),
         ] {
-            let made = lb_endpoint(&endpoint(host, "z"), None, Some(&check)).unwrap();
+            let source = endpoint(host, "z");
+            let made = lb_endpoint(&source, None, None).unwrap();
             let Some(HostIdentifier::Endpoint(made)) = made.host_identifier else {
                 panic!("no endpoint")
             };
             assert_eq!(made.address, socket(Protocol::Tcp, host, 80, false).ok());
             assert_eq!(made.hostname, hostname);
-            let config = made.health_check_config;
-            assert_eq!(config.map(|config| config.hostname).as_deref(), checked_host);
+            assert_eq!(checked_host(&source, RequestHost::Varying), checked);
         }
     }
 
     #[test]
     fn backend_weight_becomes_the_locality_weight() {
-        let made = load_assignment("c", &[setting(vec![endpoint("1.1.1.1", "z")])], None, None).unwrap();
+        let made = load_assignment(
+            "c",
+            &[setting(vec![endpoint("1.1.1.1", "z")])],
+            None,
+            None,
+            RequestHost::Varying,
+        )
+        .unwrap();
         let made = ClusterLoadAssignment::decode(made.as_slice()).unwrap();
         let locality = made.endpoints.first().unwrap();
         assert_eq!(locality.load_balancing_weight.unwrap().value, 3);
@@ -280,7 +311,7 @@ mod tests {
             endpoint("1.1.1.1", "b"),
             endpoint("1.1.1.2", "a"),
         ])];
-        let made = load_assignment("c", &settings, None, Some(&balancer)).unwrap();
+        let made = load_assignment("c", &settings, None, Some(&balancer), RequestHost::Varying).unwrap();
         let made = ClusterLoadAssignment::decode(made.as_slice()).unwrap();
         let zones: Vec<(String, Option<u32>)> = made
             .endpoints
@@ -304,6 +335,15 @@ mod tests {
 
     #[test]
     fn endpoint_with_an_empty_host_is_rejected() {
-        assert!(load_assignment("c", &[setting(vec![endpoint("", "a")])], None, None).is_err());
+        assert!(
+            load_assignment(
+                "c",
+                &[setting(vec![endpoint("", "a")])],
+                None,
+                None,
+                RequestHost::Varying
+            )
+            .is_err()
+        );
     }
 }

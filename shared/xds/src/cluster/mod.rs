@@ -81,6 +81,7 @@ fn try_add_cluster(source: &ClusterSource<'_>, resources: &mut ResourceCollector
         source.settings,
         source.traffic.health_check,
         source.traffic.load_balancer,
+        source.request_host,
     )?;
     let mut cluster = encode_cluster(source)?;
     for tls in source.settings.iter().filter_map(|setting| setting.tls.as_deref()) {

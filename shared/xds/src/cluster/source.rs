@@ -6,6 +6,8 @@ use gateway_ir::destination::{DestinationSetting, RouteDestination};
 use gateway_ir::listener::client_connection::TcpKeepalive;
 use gateway_ir::listener::client_settings::{Http1Settings, Http2Settings};
 use gateway_ir::metadata::ResourceMetadata;
+use gateway_ir::route::http::HttpRoute;
+use gateway_ir::route::url_rewrite::UrlRewrite;
 use gateway_ir::telemetry::metrics::Metrics;
 use gateway_ir::traffic::ClusterTrafficFeatures;
 use gateway_ir::traffic::admission_control::AdmissionControl;
@@ -70,6 +72,35 @@ impl<'a> ClusterTraffic<'a> {
     }
 }
 
+/// The Host with which requests reach a cluster's backends.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum RequestHost<'a> {
+    /// The hostname of their route.
+    OfRoute,
+    Rewritten(&'a str),
+    /// It depends on the request or the endpoint, or the cluster has no route of its own.
+    Varying,
+}
+
+impl<'a> RequestHost<'a> {
+    pub(crate) fn of(route: &'a HttpRoute) -> Self {
+        let received = if route.hostname.contains('*') {
+            Self::Varying
+        } else {
+            Self::OfRoute
+        };
+        received.after(route.url_rewrite.as_deref())
+    }
+
+    /// The Host that `rewrite` leaves.
+    pub(crate) fn after(self, rewrite: Option<&'a UrlRewrite>) -> Self {
+        match rewrite.and_then(|rewrite| rewrite.host.as_ref()) {
+            Some(host) => host.name.as_deref().map_or(Self::Varying, Self::Rewritten),
+            None => self,
+        }
+    }
+}
+
 /// All inputs for building a cluster.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClusterSource<'a> {
@@ -79,6 +110,7 @@ pub(crate) struct ClusterSource<'a> {
     pub(crate) traffic: ClusterTraffic<'a>,
     /// The hostname of the route, for health checks.
     pub(crate) hostname: &'a str,
+    pub(crate) request_host: RequestHost<'a>,
     /// The listener's HTTP/1 settings, which apply unless the traffic policy has its own.
     pub(crate) http1: Option<&'a Http1Settings>,
     pub(crate) metrics: Option<&'a Metrics>,
@@ -106,6 +138,7 @@ impl<'a> ClusterSource<'a> {
             endpoint_type: endpoint_type(settings),
             traffic: ClusterTraffic::default(),
             hostname: "",
+            request_host: RequestHost::Varying,
             http1: None,
             metrics: None,
             health_check_log: None,

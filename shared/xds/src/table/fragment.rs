@@ -17,7 +17,7 @@ use super::resources::{Contribution, ResourceCollector};
 use crate::cluster::add_cluster;
 use crate::cluster::destination::{EndpointType, endpoint_type, needs_own_cluster};
 use crate::cluster::dns::ip_family;
-use crate::cluster::source::{ClusterSource, ClusterTraffic};
+use crate::cluster::source::{ClusterSource, ClusterTraffic, RequestHost};
 use crate::http_filters::extensions::{dynamic_module, ext_proc, extension_backend};
 use crate::http_filters::route_guard::plan::RouteGuard;
 use crate::http_filters::security::{ext_auth, external_auth, jwt, oidc};
@@ -316,6 +316,7 @@ fn destination_cluster<'a>(
     ClusterSource {
         traffic: ClusterTraffic::from_policy(source.traffic.as_ref().map(|traffic| &traffic.cluster)),
         hostname: &source.hostname,
+        request_host: RequestHost::of(source),
         http1,
         metrics: context.metrics,
         health_check_log: context.health_check_log,

@@ -6,6 +6,7 @@ use gateway_api::config::Config;
 use gateway_pipeline::{self as pipeline, Cache, PipelineOutput};
 use gateway_pipeline_tests::contains::assert_contains;
 use gateway_pipeline_tests::manifests::{GATEWAY, file, http_route, service};
+use gateway_pipeline_tests::pipeline::proxy_config_for;
 use gateway_resources::{Resources, decode};
 use gateway_translate::status::object::object_statuses;
 use gateway_xds::message::json::to_json;
@@ -309,4 +310,41 @@ fn service_settings_configure_the_cluster_of_the_rate_limit_service() {
         gateway_xds::rate_limit_service::CLUSTER,
         "{circuitBreakers: {thresholds: [{maxRequests: 7}]}, outlierDetection: {interval: 3s}}",
     );
+}
+
+#[test]
+fn dns_name_is_checked_with_the_host_that_its_requests_have() {
+    let backend = "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: Backend
+metadata: {name: app, namespace: shop}
+spec: {endpoints: [{fqdn: {hostname: app.example.net, port: 80}}]}
+---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: HTTPRouteFilter
+metadata: {name: own-name, namespace: shop}
+spec: {urlRewrite: {hostname: {type: Backend}}}";
+    let check = policy("check", ROUTE, "healthCheck: {active: {type: HTTP, http: {path: /up}}}");
+    let literal = "{type: URLRewrite, urlRewrite: {hostname: inner.example.com}}";
+    let own_name =
+        "{type: ExtensionRef, extensionRef: {group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: own-name}}";
+    let of_backend = format!("{OWN}/backend/0");
+    for (hostname, of_rule, of_reference, cluster, expected) in [
+        ("shop.example.com", "", "", OWN, "shop.example.com"),
+        ("shop.example.com", literal, "", OWN, "inner.example.com"),
+        ("shop.example.com", "", literal, &of_backend, "inner.example.com"),
+        ("shop.example.com", own_name, "", OWN, "app.example.net"),
+        ("*.example.com", "", "", OWN, "app.example.net"),
+        ("*.example.com", literal, "", OWN, "inner.example.com"),
+    ] {
+        let reference =
+            format!("{{group: gateway.envoyproxy.io, kind: Backend, name: app, filters: [{of_reference}]}}");
+        let spec =
+            format!("  hostnames: ['{hostname}']\n  rules: [{{filters: [{of_rule}], backendRefs: [{reference}]}}]");
+        let proxy = proxy_config_for(&[GATEWAY, backend, &check, &http_route("checkout", &spec)]);
+        let cluster = proxy.cluster(cluster);
+        let of_endpoint =
+            cluster.pointer("/loadAssignment/endpoints/0/lbEndpoints/0/endpoint/healthCheckConfig/hostname");
+        let host = of_endpoint.or(cluster.pointer("/healthChecks/0/httpHealthCheck/host"));
+        assert_eq!(host.and_then(Value::as_str), Some(expected), "{spec}");
+    }
 }

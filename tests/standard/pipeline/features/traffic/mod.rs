@@ -3,6 +3,7 @@
 mod budget;
 mod earlier_configuration;
 mod failures;
+mod health_checks;
 mod incidents;
 mod noise;
 mod recording;
