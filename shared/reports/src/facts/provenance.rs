@@ -10,9 +10,7 @@ use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{GeneratedNames, ReportedObject};
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::route::http::HttpRoute;
-use gateway_translate::decision::{
-    Layer4Route, ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment,
-};
+use gateway_translate::decision::{ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::routes::rules::rule_of;
 use gateway_xds::PlainName;
 use gateway_xds::table::ResourceType;
@@ -20,6 +18,7 @@ use gateway_xds::table::ResourceType;
 use super::ExplainContext;
 use super::index::XdsIndex;
 pub use crate::indexes::generated::GeneratedResources;
+use crate::layers::shadow::is_displaced;
 
 /// The Envoy resources generated from an object, by the fleet's IR key.
 pub type Provenance = BTreeMap<Arc<str>, GeneratedResources>;
@@ -51,7 +50,10 @@ pub(crate) fn of_route(context: &ExplainContext<'_>, parents: &[&ParentDecision]
                 continue;
             };
 
-            if let Some(destination) = layer4.as_ref().and_then(Layer4Route::destination) {
+            if let Some(layer4_route) = layer4
+                && let Some(destination) = layer4_route.destination()
+                && !is_displaced(context, ir_key, &listener.ir_name, layer4_route)
+            {
                 let generated = provenance.entry(Arc::clone(ir_key)).or_default();
                 generated.add_layer4_route(&index, &listener.ir_name, destination);
             }

@@ -116,13 +116,30 @@ fn shadowed_matches(
             continue;
         };
         for (listener, layer4_route) in parent.layer4_routes() {
-            match layer4_route {
-                Layer4Route::Udp(udp_route) => record_udp(context, ir_key, &listener.ir_name, udp_route, &mut matches),
-                Layer4Route::Tcp(tcp_route) => record_tcp(context, ir_key, &listener.ir_name, tcp_route, &mut matches),
-            }
+            record_layer4(context, ir_key, &listener.ir_name, layer4_route, &mut matches);
         }
     }
     matches
+}
+
+/// Whether other Routes take all that `route` would get at `listener`. Envoy then has nothing of it there.
+pub(crate) fn is_displaced(context: &ExplainContext<'_>, ir_key: &str, listener: &str, route: &Layer4Route) -> bool {
+    let mut matches = ShadowedMatches::default();
+    record_layer4(context, ir_key, listener, route, &mut matches);
+    matches.shadowed > 0 && matches.shadowed == matches.total
+}
+
+fn record_layer4(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    listener: &str,
+    route: &Layer4Route,
+    matches: &mut ShadowedMatches,
+) {
+    match route {
+        Layer4Route::Udp(udp_route) => record_udp(context, ir_key, listener, udp_route, matches),
+        Layer4Route::Tcp(tcp_route) => record_tcp(context, ir_key, listener, tcp_route, matches),
+    }
 }
 
 /// The problem for the rules or server names of the Route `subject` that are `shadowed` by one `winner`.

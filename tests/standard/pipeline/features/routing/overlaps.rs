@@ -38,3 +38,41 @@ fn overlap_condition_among_many_equal_routes_names_ten() {
     assert_eq!(status.matches("HTTPRoute shop/equal-").count(), 10, "{status}");
     assert!(status.contains("shop/equal-20 and further routes"), "{status}");
 }
+
+#[test]
+fn layer4_route_that_loses_its_listener_is_shadowed_and_not_missing_from_the_snapshot() {
+    let backend = "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: Backend
+metadata: {name: app, namespace: shop}
+spec: {endpoints: [{ip: {address: 10.0.0.1, port: 80}}]}";
+    for (kind, protocol, hostnames) in [
+        ("TCPRoute", "TCP", ""),
+        ("UDPRoute", "UDP", ""),
+        (
+            "TLSRoute",
+            "TLS, tls: {mode: Passthrough}",
+            "hostnames: [shop.example.com]",
+        ),
+    ] {
+        let gateway = GATEWAY.replace("protocol: HTTP", &format!("protocol: {protocol}"));
+        let [first, second] = ["first", "second"].map(|name| {
+            format!(
+                "apiVersion: gateway.networking.k8s.io/v1
+kind: {kind}
+metadata: {{name: {name}, namespace: shop}}
+spec:
+  parentRefs: [{{name: edge, namespace: infra}}]
+  {hostnames}
+  rules: [{{backendRefs: [{{group: gateway.envoyproxy.io, kind: Backend, name: app, port: 80}}]}}]"
+            )
+        });
+        let pipeline = Pipeline::new(&[&gateway, backend, &first, &second]);
+        let report = pipeline.explain(kind, "shop", "second").to_string();
+        assert!(report.contains("EGX-2210") && !report.contains("EGX-3102"), "{report}");
+        let report = pipeline.explain(kind, "shop", "first").to_string();
+        assert!(
+            report.contains("/shop/first/rule/") && !report.contains("EGX-"),
+            "{report}"
+        );
+    }
+}
