@@ -7,7 +7,21 @@ mod rejections;
 pub mod support_bundle;
 mod unpacking;
 
-/// The archive's metadata: a [`Recording`](gateway_findings::report::Recording).
+use gateway_findings::report::Recording;
+use serde::{Deserialize, Serialize};
+
+/// The content of [`METADATA`].
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct BundleMetadata {
+    #[serde(flatten)]
+    pub(crate) recording: Recording,
+    /// Whether the recorded answers have their links. An older bundle may have them only as text.
+    #[serde(default)]
+    pub(crate) has_links: bool,
+}
+
+/// The archive's metadata: a [`Recording`].
 pub const METADATA: &str = "bundle.json";
 /// The folder with the objects, one list per kind.
 pub const OBJECTS: &str = "objects";

@@ -49,8 +49,8 @@ use super::configuration;
 use super::contents::as_redacted;
 use super::rejections::RecordedRejections;
 use super::{
-    BOOTSTRAPS, CONFIGURATION, GRAPH, LEVELS, LOADED_RESOURCES, LOGS, METADATA, OBJECTS, PROXIES, REPORTS,
-    SERVED_RESOURCES, STATUS, TRAFFIC, VERSION,
+    BOOTSTRAPS, BundleMetadata, CONFIGURATION, GRAPH, LEVELS, LOADED_RESOURCES, LOGS, METADATA, OBJECTS, PROXIES,
+    REPORTS, SERVED_RESOURCES, STATUS, TRAFFIC, VERSION,
 };
 use crate::client::local;
 use crate::client::queries::{Queries, needs_agent};
@@ -67,6 +67,7 @@ struct ObjectList {
 pub struct SupportBundle {
     /// The archive's metadata.
     pub metadata: Recording,
+    has_links: bool,
     name: String,
     texts: BundleFiles,
     /// The configuration used to translate its objects.
@@ -99,7 +100,11 @@ impl SupportBundle {
     pub fn open(path: &Path) -> Result<Self, Failure> {
         let texts = archive::read(path)?;
         let name = path.display().to_string();
-        let Some(Ok(metadata)) = texts.get(METADATA).map(|text| serde_json::from_str::<Recording>(text)) else {
+        let Some(Ok(BundleMetadata {
+            recording: metadata,
+            has_links,
+        })) = texts.get(METADATA).map(|text| serde_json::from_str(text))
+        else {
             let message = format!("{name} is not a support bundle created by `kubectl gateway bundle`");
             return Err(Failure::new(Exit::BadInput, message));
         };
@@ -116,6 +121,7 @@ impl SupportBundle {
 
         let mut bundle = Self {
             metadata,
+            has_links,
             name,
             texts,
             configuration,
@@ -345,7 +351,11 @@ impl SupportBundle {
 
     /// Parses a recorded answer, which an older agent may have given.
     fn answer<T: DeserializeOwned + AddLinks>(&self, file: &str) -> Result<Option<T>, Failure> {
-        Ok(self.document(file)?.map(T::with_links))
+        let answer = self.document(file)?;
+        if self.has_links {
+            return Ok(answer);
+        }
+        Ok(answer.map(T::with_links))
     }
 
     /// The recorded report for `question`, or else one that is made from the archived objects.
@@ -673,6 +683,7 @@ fn parse_key(text: &str) -> ObjectKey {
 
 #[cfg(test)]
 mod tests {
+    use gateway_findings::report::{Layer, LayerCode};
     use serde_json::json;
 
     use super::*;
@@ -691,6 +702,16 @@ mod tests {
         let path = folder.path().join("bundle.tar.gz");
         archive::write(&path, &texts, 0).unwrap();
         SupportBundle::open(&path)
+    }
+
+    #[test]
+    fn text_of_a_recorded_answer_is_read_only_if_the_bundle_does_not_say_that_it_has_links() {
+        let layer = json!({"name": "IR", "verdict": "unknown", "summary": "no served object refers to it"});
+        let code = |bundle: &SupportBundle| bundle.answer::<Layer>("layer.json").unwrap().unwrap().code;
+        let mut bundle = open_with("layer.json", &layer.to_string()).unwrap();
+        assert_eq!(code(&bundle), Some(LayerCode::Unused));
+        bundle.has_links = true;
+        assert_eq!(code(&bundle), None);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use gateway_api::any_object::AnyObject;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_api::names::{TRY_FIXES_METADATA, WITH_STATUS_METADATA};
+use gateway_api::names::{HAS_LINKS_METADATA, TRY_FIXES_METADATA, WITH_STATUS_METADATA};
 use gateway_errors::error_text;
 use gateway_findings::extension_kind::as_typed;
 use gateway_findings::query::{ExplainKind, ExplainQuery};
@@ -94,7 +94,7 @@ impl Queries for RunningAgent<'_> {
 
     fn status(&self, request: StatusRequest) -> Result<GroupedStatus, Failure> {
         let response = self.call(|mut client| async move { client.status(request).await })?;
-        parse_answer(&response.into_inner().list)
+        parse_answer(response.metadata(), &response.get_ref().list)
     }
 
     fn status_with_partial(
@@ -114,7 +114,7 @@ impl Queries for RunningAgent<'_> {
                 tokio::time::sleep(PARTIAL_RESPONSE_DELAY).await;
                 // If the partial response fails, the full one still arrives or reports its own failure.
                 if let Ok(response) = second_client.status(partial_request).await
-                    && let Ok(list) = parse_answer(&response.into_inner().list)
+                    && let Ok(list) = parse_answer(response.metadata(), &response.get_ref().list)
                 {
                     meanwhile.borrow_mut()(list);
                 }
@@ -125,18 +125,18 @@ impl Queries for RunningAgent<'_> {
                 never = show_partial => never,
             }
         })?;
-        parse_answer(&response.into_inner().list)
+        parse_answer(response.metadata(), &response.get_ref().list)
     }
 
     fn graph(&self, request: GraphRequest) -> Result<Graph, Failure> {
         let response = self.call(|mut client| async move { client.graph(request).await })?;
-        parse_answer(&response.into_inner().graph)
+        parse_answer(response.metadata(), &response.get_ref().graph)
     }
 
     fn trace(&self, request: &Traced, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
         let message = trace_request(request, gateway)?;
         let response = self.call(|mut client| async move { client.trace(self.with_fix_trials(message)).await })?;
-        check_traced_request(request, parse_answer(&response.into_inner().trace)?)
+        check_traced_request(request, parse_answer(response.metadata(), &response.get_ref().trace)?)
     }
 
     fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
@@ -146,7 +146,7 @@ impl Queries for RunningAgent<'_> {
         }
         let request = PreviewRequest { objects: manifests };
         let response = self.call(|mut client| async move { client.preview(request).await })?;
-        parse_answer(&response.into_inner().preview)
+        parse_answer(response.metadata(), &response.get_ref().preview)
     }
 
     fn proxies(&self, request: ProxiesRequest) -> Result<ProxyList, Failure> {
@@ -246,21 +246,19 @@ impl RunningAgent<'_> {
             all: questions.iter().any(|question| question.all),
             check_freshness,
         };
-        let response = self
-            .call(|mut client| async move {
-                let mut call = self.with_fix_trials(request);
-                if let Some(key) = metadata {
-                    call.metadata_mut().insert(key, 1_u16.into());
-                }
-                client.explain(call).await
-            })?
-            .into_inner();
+        let response = self.call(|mut client| async move {
+            let mut call = self.with_fix_trials(request);
+            if let Some(key) = metadata {
+                call.metadata_mut().insert(key, 1_u16.into());
+            }
+            client.explain(call).await
+        })?;
 
         let mut reports = Vec::new();
-        for report in &response.reports {
-            reports.push(parse_answer(report)?);
+        for report in &response.get_ref().reports {
+            reports.push(parse_answer(response.metadata(), report)?);
         }
-        let freshness = match response.behind {
+        let freshness = match response.into_inner().behind {
             Some(why) if why.is_empty() => Freshness::Current,
             Some(why) => Freshness::Behind(why),
             None => Freshness::Unchecked,
@@ -335,7 +333,7 @@ impl RunningAgent<'_> {
                 .await
                 .map_err(|status| self.failure_from_status(&status))
         }))?;
-        check_traced_request(request, parse_answer(&response.into_inner().trace)?)
+        check_traced_request(request, parse_answer(response.metadata(), &response.get_ref().trace)?)
     }
 
     /// Gets how an object's latest changes propagated.
@@ -679,9 +677,13 @@ async fn tunnel_channel(tunnel: tunnel::Tunnel, location: &AgentLocation) -> Res
         .map_err(|error| connection_failure(location, &error))
 }
 
-/// Parses a JSON response whose links an older agent only sends as text.
-fn parse_answer<T: DeserializeOwned + AddLinks>(json: &[u8]) -> Result<T, Failure> {
-    parse_response(json).map(T::with_links)
+/// Parses the JSON of a response with this `metadata`. An older agent sends the links only as text.
+fn parse_answer<T: DeserializeOwned + AddLinks>(metadata: &MetadataMap, json: &[u8]) -> Result<T, Failure> {
+    let mut answer: T = parse_response(json)?;
+    if !metadata.contains_key(HAS_LINKS_METADATA) {
+        answer.add_links();
+    }
+    Ok(answer)
 }
 
 /// Parses a JSON response, which must be in a known version.
@@ -690,4 +692,21 @@ fn parse_response<T: DeserializeOwned>(json: &[u8]) -> Result<T, Failure> {
         Failure::new(Exit::Undetermined, format!("can't parse the agent's response: {error}"))
             .hint("the agent and plugin versions may differ: check with `kubectl gateway version`")
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use gateway_findings::report::{Layer, LayerCode};
+
+    use super::*;
+
+    #[test]
+    fn text_of_an_answer_is_read_only_if_its_response_does_not_say_that_it_has_links() {
+        let json = br#"{"name": "IR", "verdict": "unknown", "summary": "no served object refers to it"}"#;
+        let code = |metadata: &MetadataMap| parse_answer::<Layer>(metadata, json).unwrap().code;
+        let mut metadata = MetadataMap::new();
+        assert_eq!(code(&metadata), Some(LayerCode::Unused));
+        metadata.insert(HAS_LINKS_METADATA, 1_u16.into());
+        assert_eq!(code(&metadata), None);
+    }
 }

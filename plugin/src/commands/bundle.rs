@@ -36,7 +36,8 @@ use crate::args::source::AgentFlags;
 use crate::bundle::archive::{self, BundleFiles};
 use crate::bundle::contents::{BundleContents, RedactedBundle, pretty_json};
 use crate::bundle::{
-    BOOTSTRAPS, GRAPH, LEVELS, LOADED_RESOURCES, METADATA, PROXIES, REPORTS, SERVED_RESOURCES, STATUS, TRAFFIC, VERSION,
+    BOOTSTRAPS, BundleMetadata, GRAPH, LEVELS, LOADED_RESOURCES, METADATA, PROXIES, REPORTS, SERVED_RESOURCES, STATUS,
+    TRAFFIC, VERSION,
 };
 use crate::client::{AgentLocation, QueryClient, RunningAgent};
 use crate::cluster::{self, Cluster};
@@ -150,7 +151,7 @@ fn with_metadata(
         missing,
         altered,
     } = bundle;
-    let metadata = Recording {
+    let recording = Recording {
         api_version: API_VERSION.to_owned(),
         kind: "Recording".to_owned(),
         at,
@@ -160,6 +161,10 @@ fn with_metadata(
         files: texts.keys().cloned().collect(),
         missing,
         altered,
+    };
+    let metadata = BundleMetadata {
+        recording,
+        has_links: true,
     };
     texts.insert(METADATA.to_owned(), pretty_json(&metadata));
     texts

@@ -56,6 +56,10 @@ pub const WITH_STATUS_METADATA: &str = "gateway-with-status";
 
 /// The key of the gRPC metadata with which a query asks the agent to try the fixes in its answer.
 pub const TRY_FIXES_METADATA: &str = "gateway-try-fixes";
+
+/// The key of the gRPC metadata with which a response says that its answer has all links, so that no text needs to be read.
+pub const HAS_LINKS_METADATA: &str = "gateway-has-links";
+
 /// The socket in that folder on which it serves xDS.
 pub const HOST_XDS_SOCKET: &str = "sockets/xds.sock";
 

@@ -12,7 +12,7 @@ use gateway_agent_support::program::version::build_version;
 use gateway_api::envoy_gateway::EnvoyGateway;
 use gateway_api::envoy_gateway::extension::GroupVersionKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_api::names::{TRY_FIXES_METADATA, WITH_STATUS_METADATA};
+use gateway_api::names::{HAS_LINKS_METADATA, TRY_FIXES_METADATA, WITH_STATUS_METADATA};
 use gateway_evidence::live::LiveEvidence;
 use gateway_findings::extension_kind::parse_type_and_name;
 use gateway_findings::query::{ExplainKind, ExplainQuery};
@@ -400,7 +400,7 @@ impl ExplainService {
             });
             reports.collect::<Result<_, _>>()
         });
-        Ok(Response::new(ExplainResponse {
+        Ok(response_with_links(ExplainResponse {
             reports: reports.await?,
             behind,
         }))
@@ -432,7 +432,7 @@ impl ExplainService {
         let mut grouped = list.await?;
         listing::remove_unreadable(&mut grouped.list, &filter, &self.extensions, &requester).await?;
         grouped.forget_removed_rows();
-        Ok(Response::new(StatusResponse { list: json(&grouped)? }))
+        Ok(response_with_links(StatusResponse { list: json(&grouped)? }))
     }
 
     pub(crate) async fn graph(&self, request: Request<GraphRequest>) -> Result<Response<GraphResponse>, Status> {
@@ -469,7 +469,7 @@ impl ExplainService {
             Ok(graph(context, &selection, limit))
         });
         let graph = Graph { hidden, ..graph.await? };
-        Ok(Response::new(GraphResponse { graph: json(&graph)? }))
+        Ok(response_with_links(GraphResponse { graph: json(&graph)? }))
     }
 
     pub(crate) async fn trace(&self, request: Request<TraceRequest>) -> Result<Response<TraceResponse>, Status> {
@@ -480,7 +480,7 @@ impl ExplainService {
             .trace_request(&requester, &mut query, ProbeResults::default(), fix_trials)
             .await?;
         let trace = tracing::redact(trace, &requester).await?;
-        Ok(Response::new(TraceResponse { trace: json(&trace)? }))
+        Ok(response_with_links(TraceResponse { trace: json(&trace)? }))
     }
 
     async fn send(&self, request: Request<SendRequest>) -> Result<Response<TraceResponse>, Status> {
@@ -516,7 +516,7 @@ impl ExplainService {
             },
         };
         let trace = tracing::redact(trace, &requester).await?;
-        Ok(Response::new(TraceResponse { trace: json(&trace)? }))
+        Ok(response_with_links(TraceResponse { trace: json(&trace)? }))
     }
 
     async fn journey(&self, request: Request<JourneyRequest>) -> Result<Response<JourneyResponse>, Status> {
@@ -572,7 +572,7 @@ impl ExplainService {
         let (requester, PreviewRequest { objects }) = self.receive(request).await?;
         let translated = self.translated().await?;
         let preview = self.previews.preview(&translated, &objects, &requester).await?;
-        Ok(Response::new(PreviewResponse {
+        Ok(response_with_links(PreviewResponse {
             preview: json(&preview)?,
         }))
     }
@@ -798,4 +798,11 @@ fn sources(loaded: &LoadedObjects) -> Sources {
 
 pub(super) fn json(value: &impl serde::Serialize) -> Result<Vec<u8>, Status> {
     serde_json::to_vec(value).map_err(|error| Status::internal(format!("can't serialize the response: {error}")))
+}
+
+/// The response for an answer that has its links. The plugin reads the text of any other answer to find them.
+fn response_with_links<T>(message: T) -> Response<T> {
+    let mut response = Response::new(message);
+    response.metadata_mut().insert(HAS_LINKS_METADATA, 1_u16.into());
+    response
 }

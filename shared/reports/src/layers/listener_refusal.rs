@@ -135,6 +135,9 @@ fn closest_refusal(mut refusals: Vec<ListenerRefusal>) -> Option<AttachmentRefus
             && problem.fix.first() != Some(&fix)
         {
             rival_fixes.push(fix);
+            if let (Some(own), Some(of_rival)) = (&mut problem.hostnames, rival.problem.hostnames) {
+                own.suggested.extend(of_rival.suggested);
+            }
         }
     }
 
@@ -466,12 +469,9 @@ impl<'a> AttachmentContext<'a> {
         let accept_all = ProposedFix::remove(&self.target_subject(), &path)
             .with("to accept every hostname")
             .by_hand();
-        let problem = with_alternatives(problem, [self.move_hostnames_into(hostname)]).fix(accept_all);
-        let suggested = self
-            .hostnames()
-            .iter()
-            .map(|written| closest_hostname_within(written, hostname));
-        let problem = self.with_hostnames(problem, suggested.collect());
+        let (move_hostnames, suggested) = self.move_hostnames_into(hostname);
+        let problem = with_alternatives(problem, [move_hostnames]).fix(accept_all);
+        let problem = self.with_hostnames(problem, suggested);
         (format!("no hostname in common with {hostname}"), problem)
     }
 
@@ -482,8 +482,9 @@ impl<'a> AttachmentContext<'a> {
         problem
     }
 
-    /// The fix that replaces each hostname of the Route with the closest one that `listener_hostname` matches.
-    fn move_hostnames_into(&self, listener_hostname: &str) -> ProposedFix {
+    /// The fix that replaces each hostname of the Route with the closest one that `listener_hostname` matches, and those
+    /// hostnames.
+    fn move_hostnames_into(&self, listener_hostname: &str) -> (ProposedFix, Vec<String>) {
         let mut names = Vec::new();
         let mut is_guess = false;
         for written in self.hostnames() {
@@ -491,8 +492,8 @@ impl<'a> AttachmentContext<'a> {
             is_guess |= !is_hostname_slip(written, &closest);
             names.push(closest);
         }
-        let fix = ProposedFix::set(self.subject, "spec.hostnames", names);
-        if is_guess { fix.by_hand() } else { fix }
+        let fix = ProposedFix::set(self.subject, "spec.hostnames", names.clone());
+        (if is_guess { fix.by_hand() } else { fix }, names)
     }
 
     /// The summary and problem for when the listener at `index` allows only the namespaces `allowed`.

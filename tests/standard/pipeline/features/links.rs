@@ -100,3 +100,21 @@ fn route_without_a_common_hostname_has_its_hostnames_and_the_suggested_ones() {
     assert_eq!(hostnames.route, ["shop.example.org"]);
     assert_eq!(hostnames.suggested, ["shop.example.com"]);
 }
+
+#[test]
+fn route_that_two_listeners_refuse_has_the_hostnames_that_the_fix_for_each_suggests() {
+    let second =
+        "{name: help, port: 80, protocol: HTTP, hostname: help.example.com, allowedRoutes: {namespaces: {from: All}}}";
+    let gateway = GATEWAY.replace("listeners: [", &format!("listeners: [{second}, "));
+    let route = "apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: cart, namespace: shop}
+spec: {parentRefs: [{name: edge, namespace: infra}], hostnames: [cart.example.org], rules: [{}]}";
+    let outcome = translate(decode::manifests(
+        "test",
+        &with_class(&format!("{gateway}---\n{route}")),
+    ));
+    let report = explain_cart(&outcome, VisibleObjects::Everything);
+    let hostnames = first_finding(&report).hostnames.as_ref().unwrap();
+    assert_eq!(hostnames.suggested, ["help.example.com", "shop.example.com"]);
+}
