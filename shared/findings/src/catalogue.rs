@@ -343,7 +343,7 @@ catalogue! {
         "Store the value without it: `printf %s VALUE | base64`, or `kubectl create secret generic --from-literal`.";
     NO_EFFECT_ON_TARGET = 2218, Warning, "A setting has no effect on the policy's targets",
         Envoy, Lasting, Mistake, of Object, rests on [Listeners], means [],
-        "The setting is for HTTP and the targets carry TCP, TLS or UDP. Or it is for TLS, and no target terminates TLS.",
+        "The setting needs HTTP, TCP or a listener that terminates TLS, and no target has that.",
         "Attach the policy to the listener or Route that you meant, or remove the setting.";
     LOSES_AUTHENTICATION = 2219, Warning, "The change removes a Route's authentication",
         Envoy, Lasting, Mistake, of Object, rests on [], means [],
@@ -450,14 +450,28 @@ catalogue! {
         "List each header by its exact name.";
     OUTRANKED_BY_OPEN_RULE = 2238, Warning, "A header leads around a protected rule",
         GatewayApi, Lasting, OftenIntended, of Object, rests on [], means [],
-        "A rule requires authentication or authorization. An open rule of the same Route or backend matches its path and also a \
-         header, query parameter or cookie, and so outranks it. Argo Rollouts' header routes are such copies of a rule.",
+        "A rule requires authentication or authorization. A rule of the same Route or backend matches its path and also a \
+         header, query parameter or cookie, and so outranks it. That rule has no such check, or only an optional JWT or a \
+         deny list. Argo Rollouts' header routes are such copies of a rule.",
         "Attach the policy to the whole Route, and give public paths their own Route. If the open rule is meant to be public, \
          attach a SecurityPolicy with `authorization: {defaultAction: Allow}` to it.";
+    PROTECTION_SKIPS_LISTENER = 2239, Warning, "A protection doesn't apply to some listeners of its target",
+        Envoy, Lasting, OftenIntended, of Object, rests on [Listeners], means [],
+        "A protection is set for a whole Gateway or ListenerSet, and some of its listeners can't enforce it. Client \
+         certificates need a listener that terminates TLS, and most other protections need HTTP. The Routes of the other \
+         listeners serve without it.",
+        "Give those Routes a SecurityPolicy with `authorization`, or only redirect there. If they are meant to be open, \
+         select the protected listeners with `sectionName`, or suppress the finding.";
     SETTING_LEFT_OUT = 2245, Error, "A rule serves without an invalid setting",
         Envoy, Lasting, Mistake, of Object, rests on [], means [],
         "The setting protects nothing, so the agent ignores it. `explain` reports a warning, and `analyze` an error.",
         "Correct or remove the field that the finding names.";
+    HOSTNAME_WITHHELD = 2261, Error, "A protected listener that isn't ready keeps the hostname",
+        Envoy, Lasting, Mistake, of Object, rests on [Listeners], means [],
+        "The Route is attached to a wildcard listener. A more specific listener for its hostname has a protected Route, and \
+         isn't ready, for example because its certificate is missing. Envoy returns 421 instead of serving the host \
+         without that protection.",
+        "Run `kubectl gateway status` to find that listener, and fix or remove it.";
     CERTIFICATE_NOT_OPTIONAL = 2262, Warning, "An optional client certificate is required",
         Envoy, Lasting, Mistake, of Object, rests on [], means [],
         "With `subjectAltNames`, `certificateHashes` or `spkiHashes`, Envoy rejects clients without a certificate, even in mode \
@@ -526,8 +540,8 @@ catalogue! {
         "Avoid the cause that the finding names, or accept the drains.";
     HOST_FALLS_THROUGH = 2296, Info, "Another listener serves a listener's hosts",
         Envoy, Lasting, Mistake, of Object, rests on [], means [],
-        "Only `analyze` and `diff` report this. A host without a Route on its own HTTP or TLS listener is served by a less \
-         specific listener of the port. The Gateway API recommends refusing it.",
+        "Only `analyze` and `diff` report this. A less specific listener of the port serves a host whose own listener has no \
+         Route for it, or lacks its certificate. The Gateway API recommends refusing it.",
         "Enable the runtime flag `ListenerIsolation`, or attach a Route for the listener's whole hostname.";
     MATCH_ORDER_DIFFERS = 2297, Info, "The Gateway API ranks two matches differently",
         Envoy, Lasting, Mistake, of Object, rests on [], means [RuleStillServes],

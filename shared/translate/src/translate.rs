@@ -17,6 +17,7 @@ use gateway_resources::{LookupKey, LookupKind, Resources};
 use imbl::OrdMap;
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use super::attachment::isolation;
 use super::budget::admission::{self, Admission};
 use super::budget::cost::Cost;
 use super::budget::large_policies::LargePolicies;
@@ -686,13 +687,16 @@ fn with_routes(fleet: &Fleet, assembly: &Assembly) -> ir::xds::Xds {
 fn add_http_routes(xds: &mut ir::xds::Xds, assembly: &Assembly) {
     for listener in &mut xds.http {
         listener.routes = assembly.routes(&listener.core.name);
+    }
+    for listener in &mut xds.unready_listeners {
+        listener.is_protected |= assembly.has_unserved_protection(&listener.name);
+    }
+    isolation::withhold_protected_hostnames(xds);
+    for listener in &mut xds.http {
         geo_ip::remove_unused_provider(listener);
         default_host::take_from_routes(listener);
     }
     grpc::enable_filters(&mut xds.http, |listener| assembly.has_grpc(listener));
-    for listener in &mut xds.unready_listeners {
-        listener.is_protected |= assembly.has_unserved_protection(&listener.name);
-    }
 }
 
 /// Gives the TCP and UDP listeners their routes.

@@ -15,7 +15,7 @@ mod rate_limit;
 mod redirect;
 mod response_override;
 mod security;
-mod targets;
+pub(crate) mod targets;
 mod unreachable;
 mod variables;
 
@@ -52,6 +52,7 @@ pub(crate) fn route_problems(
     problems.extend(bypass::displaced_policy::route_problems(context, route, parent));
     problems.extend(bypass::https_redirect::problem(context, route, parent, gateway));
     for rule in ServedRule::at_parent(context, route, parent) {
+        problems.extend(bypass::withheld_hostname::problem(&rule, ir_key));
         problems.extend(variables::literal::rule_problems(&rule));
         problems.extend(paths::literal_star(&rule));
         problems.extend(backends::split_cluster_problem(&rule));
@@ -69,8 +70,8 @@ pub(crate) fn policy_problems(
     policy: &RawObject,
 ) -> Vec<Problem> {
     let mut problems = bypass::forward_auth::policy_problems(context, subject, policy);
+    problems.extend(targets::problems(context, subject, policy));
     if policy.id.kind != RawKind::SecurityPolicy {
-        problems.extend(targets::without_effect(context, subject, policy));
         problems.extend(http3::not_used(context, subject, policy));
     }
     if policy.id.kind == RawKind::ClientTrafficPolicy {

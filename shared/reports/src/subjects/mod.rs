@@ -9,6 +9,7 @@ pub mod listener;
 pub(crate) mod listener_set;
 pub(crate) mod missing;
 pub(crate) mod policy;
+mod policy_effect;
 pub(crate) mod referenced;
 pub(crate) mod route;
 pub mod rule;

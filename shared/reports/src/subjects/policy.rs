@@ -23,7 +23,7 @@ use gateway_translate::status::places::PolicyAncestors;
 use gateway_translate::status::policies::decisions;
 use gateway_xds::table::ResourceType;
 
-use super::{extension, filter_slots, target};
+use super::{extension, filter_slots, policy_effect, target};
 use crate::checks;
 use crate::facts::{ExplainContext, sources, value_at};
 use crate::indexes::names::NameIndex;
@@ -45,13 +45,24 @@ pub(crate) fn layers(context: &ExplainContext<'_>, object: &RawObject) -> (Strin
         .problems
         .extend(target::missing_targets(context, &subject, object, effect));
 
+    let ir = ir_layer(context, &subject, object);
+    if attachment.problems.is_empty() && ir.problems.is_empty() && policy_effect::is_unused(context, object) {
+        let summary = "its targets aren't served, or have more specific policies".to_owned();
+        let mut layers = vec![LayerResult {
+            summary,
+            ..LayerResult::unused()
+        }];
+        layers.extend(LayerResult::without_configuration());
+        return (first_place.clone(), layers);
+    }
+
     let provenance = resource_sets::of_policy(context, object);
     let mut snapshot =
         patch_layer(context, &subject, object).unwrap_or_else(|| snapshot::layer(context, &subject, &provenance));
     snapshot.evidence.extend(filter_slots::of_patch(context, &object.id));
     let layers = vec![
         attachment,
-        ir_layer(context, &subject, object),
+        ir,
         snapshot,
         delivery::layer(context, &subject, &provenance),
         traffic::layer(context, &subject, &provenance),
@@ -129,7 +140,7 @@ fn ir_layer(context: &ExplainContext<'_>, subject: &ReportedObject, object: &Raw
         return extension::ir_layer(context, object, subject);
     }
 
-    let mut problems = Vec::new();
+    let mut problems = Vec::from_iter(policy_effect::undecided_problem(context, subject, object));
     for field in unknown_fields(object) {
         problems.push(unknown_field_problem(subject, &field));
     }
@@ -146,6 +157,9 @@ fn ir_layer(context: &ExplainContext<'_>, subject: &ReportedObject, object: &Raw
     let overridden =
         decisions(&context.outcome.translation, object).find_map(|decision| decision.overridden.as_deref());
     let layer = match overridden {
+        _ if policy_effect::has_only_ignored_settings(object, &problems) => {
+            LayerResult::yes(LayerName::Ir, "none of its settings has an effect")
+        }
         Some(message) => LayerResult::yes(LayerName::Ir, format!("overridden: {message}")),
         None => LayerResult::yes(LayerName::Ir, "it is in effect"),
     };

@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use gateway_api::status;
 use gateway_ir::listener::isolation::{UnroutedHostname, UnroutedHostnames};
+use gateway_ir::protection::Need;
+use gateway_ir::route::http::HttpRoute;
 use gateway_ir::xds::Xds;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::hostnames::{ANY, hostname};
+use super::hostnames::{ANY, covering_keys, hostname, index_key};
 use crate::fleets::fleet::{Fleet, ListenerContext};
 
 /// The names among which Envoy selects: the server names of a port, or its plaintext hosts.
@@ -76,9 +78,41 @@ pub fn unrouted_hostnames(fleet: &Fleet, xds: &Xds) -> UnroutedHostnames {
     unrouted
 }
 
-/// Whether `listener` is valid, and isn't served only because of its certificate.
+/// Whether `listener` terminates TLS, and isn't served because of a reference. It keeps its hostname in conflicts too.
 fn lacks_certificate(listener: &ListenerContext) -> bool {
-    !listener.ready && status::is_true(&listener.conditions, "Accepted")
+    !listener.ready
+        && !status::is_true(&listener.conditions, "ResolvedRefs")
+        && Need::TerminatedTls.is_met_by(&listener.listener)
+}
+
+/// Removes from each wildcard listener the routes for the hostname of a protected listener that isn't ready. Attachment
+/// has done that already, unless only the routes of that listener are protected.
+pub(crate) fn withhold_protected_hostnames(xds: &mut Xds) {
+    let protected = xds.unready_listeners.iter().filter(|listener| listener.is_protected);
+    let withheld: FxHashSet<(u32, &str)> = protected
+        .map(|listener| (listener.external_port, index_key(&listener.hostname)))
+        .collect();
+    if withheld.is_empty() {
+        return;
+    }
+    for listener in &mut xds.http {
+        let Some(own) = listener.hostnames.first().filter(|name| name.starts_with('*')) else {
+            continue;
+        };
+        // A more specific hostname has a longer key.
+        let is_withheld = |route: &Arc<HttpRoute>| {
+            let mut closer = covering_keys(&route.hostname).filter(|key| key.len() > index_key(own).len());
+            closer.any(|key| withheld.contains(&(listener.core.external_port, key)))
+        };
+        if listener.routes.iter().any(is_withheld) {
+            listener.routes = listener
+                .routes
+                .iter()
+                .filter(|route| !is_withheld(route))
+                .cloned()
+                .collect();
+        }
+    }
 }
 
 /// Whether one of `names` is a wildcard that covers `name`.

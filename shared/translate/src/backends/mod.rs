@@ -6,6 +6,7 @@ pub mod client_certificate;
 pub mod endpoints;
 pub mod external_service;
 pub mod kubernetes_service;
+mod placement;
 pub mod references;
 pub mod referrer;
 pub mod service;
@@ -38,6 +39,7 @@ pub fn resolve(
     if target.weight == Some(0) {
         return Ok(None);
     }
+    placement::check(view, referrer, found)?;
     // The IR of a route above its limit is discarded, so its certificates needn't be copied.
     let is_refused = view.meter().is_exhausted();
     let tls = if is_refused {

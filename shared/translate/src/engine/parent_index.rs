@@ -30,7 +30,8 @@ type FleetClaims = FxHashMap<Fingerprint, Vec<Claim>>;
 struct Claim {
     order: ListenerOrder,
     parent: Parent,
-    ready: bool,
+    /// Whether it also takes its hostname from the listeners of other parents: if it is ready, or protected.
+    binds_other_parents: bool,
     listener: MergedGatewayListener,
 }
 
@@ -68,8 +69,7 @@ impl ParentIndex {
                 found.extend(claims);
             }
         }
-        // A listener of another parent claims no hostnames unless it is ready.
-        found.retain(|claim| claim.ready || claim.parent == listener.parent);
+        found.retain(|claim| claim.binds_other_parents || claim.parent == listener.parent);
         if found.is_empty() {
             return Vec::new();
         }
@@ -111,8 +111,13 @@ impl ParentIndex {
     /// Stores the hostnames of a fleet's listeners, and adds those that differ to `changed`.
     pub(crate) fn store_claims(&mut self, resources: &Resources, fleet: &Fleet, changed: &mut FxHashSet<Fingerprint>) {
         let mut new = FleetClaims::default();
+        let unready = fleet.frame.unready_listeners.iter();
+        let protected = unready
+            .filter(|listener| listener.is_protected)
+            .map(|listener| listener.name.as_str())
+            .collect();
         for context in &fleet.gateways {
-            add_claims(resources, context, &mut new);
+            add_claims(resources, context, &protected, &mut new);
         }
 
         let mut old = self.claims.remove(&fleet.ir_key).unwrap_or_default();
@@ -142,7 +147,8 @@ fn hostname_fingerprint(ir_key: &str, port: i32, key: &str) -> Fingerprint {
     Dependency::Hostnames { ir_key, port, key }.fingerprint()
 }
 
-fn add_claims(resources: &Resources, context: &GatewayContext, claims: &mut FleetClaims) {
+/// `protected` are the IR names of the protected listeners that aren't ready.
+fn add_claims(resources: &Resources, context: &GatewayContext, protected: &FxHashSet<&str>, claims: &mut FleetClaims) {
     let gateway = context.gateway.key();
     for (parent, listeners) in context.listeners_by_parent() {
         let listener_set = match parent.kind {
@@ -168,7 +174,7 @@ fn add_claims(resources: &Resources, context: &GatewayContext, claims: &mut Flee
                     index,
                 },
                 parent: parent.clone(),
-                ready: listener.ready,
+                binds_other_parents: listener.ready || protected.contains(&*listener.ir_name),
                 listener: neighbour,
             });
         }

@@ -62,6 +62,8 @@ pub(super) struct ValidatedListener {
     pub(super) extension_policies: Vec<UnstructuredRef>,
     /// Set if a field that this version doesn't know covers it.
     pub(super) unknown_field: Option<FailClosedCause>,
+    /// Set if a protection covers it that can't apply there.
+    pub(super) misplaced_protection: Option<FailClosedCause>,
 }
 
 impl Default for ValidatedListener {
@@ -75,6 +77,7 @@ impl Default for ValidatedListener {
             shapes_clusters: false,
             extension_policies: Vec::new(),
             unknown_field: None,
+            misplaced_protection: None,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Conflicts between listeners on the same port: within one Gateway, or across all Gateways with `mergeGateways`.
 //!
-//! Only listeners that are valid on their own are considered. With `ListenerIsolation`, one with an unresolved reference
-//! keeps its hostname from other objects.
+//! Only listeners that are valid on their own are considered. One with an unresolved reference can still keep its
+//! hostname from other objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,12 @@ struct Contender<'c> {
 type Group<'g, 'c> = Vec<&'g mut Contender<'c>>;
 
 /// The conflicts of each candidate, in the order of `candidates` (all listeners of one fleet).
-pub(super) fn find(candidates: &[ListenerCandidate<'_>], merged: bool, isolated: bool) -> Vec<Vec<ListenerFault>> {
+/// `keeps_hostname` says whether a listener with an unresolved reference keeps its hostname from a later one.
+pub(super) fn find(
+    candidates: &[ListenerCandidate<'_>],
+    merged: bool,
+    keeps_hostname: impl Fn(&ListenerCandidate<'_>, &ListenerCandidate<'_>) -> bool,
+) -> Vec<Vec<ListenerFault>> {
     let mut contenders: Vec<Contender<'_>> = candidates.iter().map(Contender::new).collect();
 
     for group in group_by(&mut contenders, gateway_and_port) {
@@ -48,9 +53,7 @@ pub(super) fn find(candidates: &[ListenerCandidate<'_>], merged: bool, isolated:
             reject_later_merged_duplicates(group);
         }
     }
-    if isolated {
-        reject_reserved_hostnames(&mut contenders, merged);
-    }
+    reject_reserved_hostnames(&mut contenders, merged, keeps_hostname);
 
     contenders.into_iter().map(|contender| contender.conflicts).collect()
 }
@@ -196,9 +199,13 @@ impl<'c> ConflictNames<'c> {
     }
 }
 
-/// A listener with an unresolved reference keeps its hostname from the listeners of later objects. Otherwise, a tenant
+/// A listener with an unresolved reference can keep its hostname from the listeners of later objects. Otherwise, a tenant
 /// would get the owner's requests while a Secret is missing.
-fn reject_reserved_hostnames(contenders: &mut [Contender<'_>], merged: bool) {
+fn reject_reserved_hostnames(
+    contenders: &mut [Contender<'_>],
+    merged: bool,
+    keeps_hostname: impl Fn(&ListenerCandidate<'_>, &ListenerCandidate<'_>) -> bool,
+) {
     let mut owners: BTreeMap<_, &ListenerCandidate<'_>> = BTreeMap::new();
     for contender in contenders
         .iter_mut()
@@ -214,6 +221,7 @@ fn reject_reserved_hostnames(contenders: &mut [Contender<'_>], merged: bool) {
         } else if contender.can_be_served()
             && let Some(&owner) = owners.get(&key)
             && owner.parent != candidate.parent
+            && keeps_hostname(owner, candidate)
         {
             let owner = ConflictNames::new(&[owner]).shown_to(candidate);
             let message = format!("{owner} has the same port and hostname, and takes precedence");

@@ -10,6 +10,7 @@ pub(super) mod ir_listener;
 mod name_index;
 mod overlaps;
 pub(super) mod parents;
+mod placement;
 mod ports;
 mod tls;
 mod unknown_fields;
@@ -33,6 +34,7 @@ use self::faults::ListenerFault;
 use self::ir_listener::IrListener;
 use self::overlaps::Overlap;
 use self::parents::ListenerParent;
+use self::placement::MisplacedPolicies;
 use self::ports::Ports;
 pub(super) use self::tls::earliest;
 use super::engine::view::TrackedResources;
@@ -81,9 +83,23 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
         .collect();
     let mut builder = IrBuilder::new(&parents);
 
-    let candidates = candidates(view, gateways, &parents, &policies);
+    let misplaced: Vec<MisplacedPolicies<'_>> = parents
+        .iter()
+        .filter_map(|parent| {
+            Some(MisplacedPolicies::find(
+                view,
+                parent,
+                gateways.get(parent.gateway_index)?.gateway,
+            ))
+        })
+        .collect();
+
+    let candidates = candidates(view, gateways, &parents, &policies, &misplaced);
     let isolated = view.has_runtime_flag(RuntimeFlags::LISTENER_ISOLATION);
-    let conflicts = conflicts::find(&candidates, merged, isolated);
+    let keeps_hostname = |owner: &ListenerCandidate<'_>, other: &ListenerCandidate<'_>| {
+        isolated || unready::has_protection_beyond(owner, other, gateways, &parents)
+    };
+    let conflicts = conflicts::find(&candidates, merged, keeps_hostname);
     let validity: Vec<ListenerValidity> = candidates
         .iter()
         .zip(conflicts)
@@ -110,7 +126,7 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
             builder
                 .xds
                 .unready_listeners
-                .extend(unready::ir_listener(candidate, input, &parents));
+                .extend(unready::ir_listener(candidate, gateways, &parents));
             RouteSettings::UNREADY
         };
         if let Some(gateway) = by_gateway.get_mut(candidate.gateway_index) {
@@ -132,6 +148,9 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
     };
     listeners.add_extension_server_policies(view, gateways, &parents);
     listeners.add_route_level_policies(&policies);
+    listeners
+        .policies
+        .extend(misplaced.iter().flat_map(MisplacedPolicies::decisions));
     listeners
 }
 
@@ -296,16 +315,19 @@ fn candidates<'p>(
     gateways: &[GatewayInput<'p>],
     parents: &'p [ListenerParent<'_>],
     policies: &[ListenerPolicies<'_, '_>],
+    misplaced: &[MisplacedPolicies<'_>],
 ) -> Vec<ListenerCandidate<'p>> {
     let mut candidates = Vec::new();
     // A Gateway comes before its ListenerSets, so these are the policies of the current parent's Gateway.
     let mut gateway_policies = None;
-    for (parent_index, (parent, policies)) in parents.iter().zip(policies).enumerate() {
+    let mut misplaced_on_gateway = None;
+    for (parent_index, ((parent, policies), misplaced)) in parents.iter().zip(policies).zip(misplaced).enumerate() {
         let Some(input) = gateways.get(parent.gateway_index) else {
             continue;
         };
         if parent.name.kind == ParentKind::Gateway {
             gateway_policies = Some(policies);
+            misplaced_on_gateway = misplaced.fail_closed_cause(None);
         }
         if !parent.is_allowed {
             continue;
@@ -319,6 +341,10 @@ fn candidates<'p>(
                 spec.faults.push(fault);
             }
             spec.unknown_field = unknown_fields::fail_closed_cause(input.gateway, parent, index);
+            spec.misplaced_protection = misplaced
+                .fail_closed_cause(Some(name))
+                .or_else(|| misplaced_on_gateway.clone())
+                .or_else(|| placement::frontend_cause(input.gateway, parent, listener));
             spec.inherited_policies = policies.inherited(name, gateway_policies);
             spec.shapes_clusters = policies.has_cluster_settings_for(name, view.config());
             if let Some(gateway) = gateway_policies {
@@ -419,6 +445,7 @@ fn context(
         unknown_fields::report(cause, &mut conditions, generation);
         closing_routes.push(cause.clone());
     }
+    closing_routes.extend(candidate.spec.misplaced_protection.clone());
 
     ListenerContext {
         listener: candidate.listener.clone(),

@@ -1,14 +1,19 @@
 //! The objects that define a fleet's listeners: its Gateways and their ListenerSets.
 
-use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
+use gateway_api::diagnostic::Diagnostic;
+use gateway_api::gateway_api::gateway::listener::Listener;
 use gateway_api::kubernetes::metadata::{Object, ObjectMeta};
+use gateway_api::raw_object::RawObject;
+use gateway_ir::protection::Need;
 
 use super::allowed_routes;
 use super::candidate::GatewayInput;
 use crate::attachment::namespaces;
 use crate::engine::view::TrackedResources;
+use crate::fleets::fleet::AllowedNamespaces;
 use crate::parent::Parent;
 use crate::policies::attachment::attached::{AttachedPolicy, TargetObject, attached};
+use crate::policies::placement;
 
 /// A Gateway or ListenerSet, as its listeners and their policies see it.
 #[derive(Debug)]
@@ -23,6 +28,8 @@ pub(crate) struct ListenerParent<'a> {
     pub(crate) listeners: &'a [Listener],
     /// Whether its listeners are used: always for a Gateway, and for a ListenerSet if its Gateway allows it.
     pub(crate) is_allowed: bool,
+    /// Whether it is a Gateway to which ListenerSets may add listeners.
+    pub(crate) allows_listener_sets: bool,
     /// The policies on it.
     pub(crate) attached: Vec<AttachedPolicy<'a>>,
 }
@@ -49,6 +56,7 @@ impl<'a> ListenerParent<'a> {
             metadata,
             listeners,
             is_allowed,
+            allows_listener_sets: false,
             attached,
         }
     }
@@ -58,15 +66,21 @@ impl<'a> ListenerParent<'a> {
         self.listeners.iter().any(|listener| listener.name == name)
     }
 
-    /// Whether its listener `name` has the protocol TLS, TCP or UDP.
-    pub(crate) fn is_layer4_listener(&self, name: &str) -> bool {
-        let mut named = self.listeners.iter().filter(|listener| listener.name == name);
-        named.any(|listener| {
-            matches!(
-                listener.protocol,
-                ProtocolType::Tls | ProtocolType::Tcp | ProtocolType::Udp
-            )
-        })
+    /// The fault of a protection of `policy` that nothing can enforce at its listener `section`, or at any of its listeners.
+    /// The listeners of ListenerSets make no difference, so a tenant can't close the Gateway by removing one.
+    pub(crate) fn unenforceable(&self, policy: &RawObject, section: Option<&str>) -> Option<Diagnostic> {
+        let Some(section) = section else {
+            let is_met = |need: Need| {
+                self.allows_listener_sets || self.listeners.iter().any(|listener| need.is_met_by(listener))
+            };
+            return placement::unenforceable(policy, is_met, || format!("{}, which has none", self.name));
+        };
+        let listener = self.listeners.iter().find(|listener| listener.name == section)?;
+        placement::unenforceable(
+            policy,
+            |need| need.is_met_by(listener),
+            || format!("listener {section}"),
+        )
     }
 }
 
@@ -82,16 +96,20 @@ pub(super) fn find<'a>(view: &TrackedResources<'a>, gateways: &[GatewayInput<'a>
     let mut parents = Vec::with_capacity(gateways.len());
     for (gateway_index, GatewayInput { gateway, .. }) in gateways.iter().enumerate() {
         let gateway_key = gateway.key();
-        parents.push(ListenerParent::new(
-            view,
-            Parent::gateway(gateway_key.clone()),
-            gateway_index,
-            &gateway.metadata,
-            &gateway.spec.listeners,
-            true,
-        ));
-
         let allowed = allowed_routes::listener_set_namespaces(gateway);
+        let name = Parent::gateway(gateway_key.clone());
+        parents.push(ListenerParent {
+            allows_listener_sets: allowed != AllowedNamespaces::None,
+            ..ListenerParent::new(
+                view,
+                name,
+                gateway_index,
+                &gateway.metadata,
+                &gateway.spec.listeners,
+                true,
+            )
+        });
+
         for set in view.listener_sets_of(&gateway_key) {
             let set_key = set.key();
             let is_allowed = namespaces::allows_namespace(view, &allowed, &gateway_key.namespace, &set_key.namespace);

@@ -11,6 +11,7 @@ pub mod extension_server;
 pub mod forward_auth;
 pub mod left_out;
 pub(super) mod patch;
+pub mod placement;
 pub mod routing;
 pub mod security;
 mod setting_fault;

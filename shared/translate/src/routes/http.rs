@@ -1,12 +1,13 @@
 //! Translates one HTTPRoute or GRPCRoute into its fragment.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gateway_api::gateway_api::http_route::RequestRoute;
 use gateway_api::kubernetes::metadata::Object;
 use gateway_ir::destination::BackendCluster;
 
-use crate::decision::{ListenerDecision, ListenerOutcome, RouteFragment, RouteKind};
+use crate::decision::{ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment, RouteKind};
 use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::GatewayContext;
 use crate::routes::fan_out::{FanOut, ListenerRulePolicies};
@@ -44,6 +45,7 @@ where
         },
     );
 
+    clear_protection_served_elsewhere(&mut translated.parents);
     let namespace = &translated.key.namespace;
     for parent in &mut translated.parents {
         let routes = parent.attachments().flat_map(|(_, _, routes)| routes).map(Arc::as_ref);
@@ -51,6 +53,35 @@ where
         parent.ineffective_priorities = ineffective;
     }
     translated
+}
+
+/// A route needs no guard at a listener that isn't ready, if a ready one on that port serves the same hostnames with the
+/// route's own protection.
+fn clear_protection_served_elsewhere(parents: &mut [ParentDecision]) {
+    let mut listeners = parents.iter().flat_map(ParentDecision::listeners);
+    if !listeners.any(|listener| listener.has_unserved_protection) {
+        return;
+    }
+    let mut served = BTreeSet::new();
+    for parent in &*parents {
+        for (listener, _, routes) in parent.attachments() {
+            for route in routes {
+                served.insert((parent.ir_key().cloned(), listener.port, route.hostname.to_string()));
+            }
+        }
+    }
+    for parent in parents {
+        let ParentOutcome::Ours { ir_key, listeners, .. } = &mut parent.outcome else {
+            continue;
+        };
+        for listener in listeners {
+            if let ListenerOutcome::Attached { hostnames, .. } = &listener.outcome {
+                let is_served =
+                    |name: &String| served.contains(&(Some(Arc::clone(ir_key)), listener.port, name.clone()));
+                listener.has_unserved_protection &= !hostnames.iter().all(is_served);
+            }
+        }
+    }
 }
 
 /// Builds the IR routes of `rules` for each listener that the route is attached to.

@@ -50,7 +50,7 @@ fn is_https(context: &ExplainContext<'_>, gateway: &GatewayContext, decision: &L
     listener.is_some_and(|listener| listener.listener.protocol == ProtocolType::Https)
 }
 
-fn is_acme_challenge(route: &HttpRoute) -> bool {
+pub(crate) fn is_acme_challenge(route: &HttpRoute) -> bool {
     literal_path(route).is_some_and(|path| path.starts_with(ACME_PREFIX))
 }
 

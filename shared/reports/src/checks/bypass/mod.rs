@@ -10,6 +10,7 @@ pub mod outranking;
 mod path_spellings;
 mod protections;
 pub(super) mod recomputed_route;
+pub(super) mod withheld_hostname;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

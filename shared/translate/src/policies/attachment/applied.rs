@@ -72,6 +72,22 @@ impl AppliedPolicy {
         }
     }
 
+    /// Closes routes of all kinds for `fault`, unless a fault of its own already does.
+    pub(super) fn close_all_routes(&mut self, fault: Diagnostic) {
+        if self
+            .closing
+            .as_ref()
+            .is_none_or(|cause| cause.covered != FailClosedScope::Routes)
+        {
+            self.closing = Some(FailClosedCause::because_of(
+                &self.policy,
+                FailClosedScope::Routes,
+                &fault,
+            ));
+            self.faults.insert(0, fault);
+        }
+    }
+
     /// What it adds to each route.
     pub(crate) fn measure(&self) -> Measured {
         match &self.effect {

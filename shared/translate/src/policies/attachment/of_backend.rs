@@ -27,6 +27,7 @@ use crate::policies::attachment::spec::fault;
 use crate::policies::attachment::{deprecated, grpc_health_check, own_cluster};
 use crate::policies::backend_traffic::effect::{ROUTE_FIELDS, is_route_only_fault};
 use crate::policies::left_out::LeftOut;
+use crate::policies::placement::names_kind;
 
 const KIND: RawKind = RawKind::BackendTrafficPolicy;
 
@@ -60,16 +61,8 @@ fn attached<'a>(view: &TrackedResources<'a>, backend: &ResourceMetadata) -> Vec<
     };
     let mut attached = attached_by_name(view, kind, &ObjectKey::new(&backend.namespace, &backend.name));
     // A target with a misspelt kind names objects of all kinds, but is meant for a route or Gateway.
-    attached.retain(|found| found.policy.id.kind == KIND && has_target_of_kind(found.policy, &backend.kind));
+    attached.retain(|found| found.policy.id.kind == KIND && names_kind(found.policy, kind));
     attached
-}
-
-/// Whether `targetRefs` or `targetRef` of a policy has exactly this kind.
-fn has_target_of_kind(policy: &RawObject, kind: &str) -> bool {
-    let has_kind = |target: &Value| target.get("kind").and_then(Value::as_str) == Some(kind);
-    let target_refs = policy.spec.get("targetRefs").and_then(Value::as_array);
-    target_refs.is_some_and(|targets| targets.iter().any(has_kind))
-        || policy.spec.get("targetRef").is_some_and(has_kind)
 }
 
 /// A policy on a backend, merged with the one on the whole Gateway. Faults of that one's route settings are left out.

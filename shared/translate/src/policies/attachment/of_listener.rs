@@ -21,7 +21,6 @@ use crate::policies::attachment::deprecated;
 use crate::policies::attachment::source::PolicyContext;
 use crate::policies::attachment::spec::INVALID;
 use crate::policies::enforcement::{FailClosedCause, FailClosedScope};
-use crate::policies::security;
 
 /// `applied`, or its refusal if no Route could inherit it, or if its namespace has too many such policies in the fleet.
 fn within_limits(
@@ -82,15 +81,18 @@ impl<'p, 'a> ListenerPolicies<'p, 'a> {
                 continue;
             }
 
-            // A policy for one TLS, TCP or UDP listener has no HTTP route that could enforce its authentication.
-            let is_on_layer4_listener = section.is_some_and(|section| parent.is_layer4_listener(section));
+            // Only TLS, TCP and UDP listeners can lack what such a policy needs.
+            let unenforceable = parent.unenforceable(policy, section);
             let context = PolicyContext {
                 gateway: Some(input.gateway),
                 envoy_proxy: input.envoy_proxy,
                 merges_backends: input.merges_backends,
-                is_layer4: is_on_layer4_listener && security::protects_requests(policy),
+                is_layer4: unenforceable.is_some(),
             };
-            let applied = apply(view, context, policy, None);
+            let mut applied = apply(view, context, policy, None);
+            if let Some(fault) = unenforceable {
+                applied.close_all_routes(fault);
+            }
             let translated = InheritedPolicy {
                 policy: Arc::clone(policy),
                 applied: Arc::new(within_limits(view, view.limits(input.gateway), policy, applied)),

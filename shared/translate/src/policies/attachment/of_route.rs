@@ -9,6 +9,7 @@ use gateway_api::envoy_proxy::RoutingType;
 use gateway_api::kubernetes::labels::Labels;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{RawKind, RawObject, TargetKind};
+use gateway_ir::protection::Need;
 
 use crate::budget::large_policies::{MANY_TARGETS, PolicyUse};
 use crate::decision::{ClosedRule, RouteKind};
@@ -23,6 +24,7 @@ use crate::policies::attachment::attached::{AttachedPolicy, TargetObject, attach
 use crate::policies::attachment::decision::reason;
 use crate::policies::attachment::source::PolicyContext;
 use crate::policies::enforcement::{FailClosedCause, FailClosedScope, unknown_field_causes};
+use crate::policies::placement::{unenforceable, wrong_target};
 use crate::policies::routing::{Routing, routing_type};
 
 /// The policies on one route.
@@ -83,7 +85,9 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         let mut closed = Vec::new();
         for (rule, name) in names.iter().enumerate() {
             let policies = self.effective_policies(*name, gateway, listener);
-            let cause = if self.kind.is_http() {
+            let cause = if let Some(cause) = self.wrong_target_cause(*name, names) {
+                Some(cause)
+            } else if self.kind.is_http() {
                 http_fail_closed_cause(&policies, listener)
             } else {
                 self.layer4_fail_closed_cause(*name, &policies, listener)
@@ -95,6 +99,16 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
             rules.push(policies);
         }
         PoliciesAtListener { rules, closed }
+    }
+
+    /// Closes the rule `name` if a protection that can't target routes is attached to it. A section that is none of the
+    /// rules' `names` stands for the whole route.
+    fn wrong_target_cause(&self, name: Option<&str>, names: &[Option<&str>]) -> Option<FailClosedCause> {
+        self.attached.iter().find_map(|AttachedPolicy { policy, section }| {
+            let cause = wrong_target(policy, target_kind(self.kind))?.closing?;
+            let is_on_other_rule = section.is_some() && *section != name && names.contains(section);
+            (!is_on_other_rule).then_some(cause)
+        })
     }
 
     /// The policies that apply to the rule `name`: the most specific of each kind. For non-HTTP routes, the listener's
@@ -238,6 +252,10 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
             .view
             .shared_policy(key, || apply(self.view, context, policy, parent_policy));
         self.view.meter().charge_policy(&policy.id, applied.measure());
+        let is_met = |need| self.kind.is_http() || need != Need::Requests;
+        if let Some(fault) = unenforceable(policy, is_met, || format!("{} {}", self.kind.kind(), self.key)) {
+            applied.close_all_routes(fault);
+        }
         if is_merged(policy) && self.unused_http1(policy).is_some() {
             applied.shapes_clusters = has_cluster_settings_besides_http1(policy);
         }

@@ -12,7 +12,8 @@ use crate::policies::attachment::applied::{KINDS, is_merged};
 use crate::policies::attachment::attached::{AttachedPolicy, attachment_fault};
 use crate::policies::attachment::decision::PolicyDecision;
 use crate::policies::attachment::deprecated;
-use crate::policies::attachment::of_route::{RoutePolicies, inherited_policy};
+use crate::policies::attachment::of_route::{RoutePolicies, inherited_policy, target_kind};
+use crate::policies::placement::wrong_target;
 
 /// A policy on the route, with the part of its decision that is the same under every parent.
 struct CheckedAttachment<'p> {
@@ -70,10 +71,15 @@ impl<'a> RoutePolicies<'_, 'a> {
     ) -> Vec<PolicyDecision> {
         let mut decisions = Vec::new();
         for (index, attached) in self.attached.iter().enumerate() {
-            if !KINDS.contains(&attached.policy.id.kind) {
-                continue;
-            }
-            let attachment = self.check_attachment(index, attached, names);
+            let attachment = match wrong_target(attached.policy, target_kind(self.kind)) {
+                Some(wrong) => CheckedAttachment {
+                    policy: attached.policy,
+                    refusal: Some(wrong.fault),
+                    overridden: None,
+                },
+                None if KINDS.contains(&attached.policy.id.kind) => self.check_attachment(index, attached, names),
+                None => continue,
+            };
             for parent in parents {
                 if let Some(parent) = self.resolve_parent(parent, &listeners) {
                     self.add_decisions(&attachment, &parent, &mut decisions);

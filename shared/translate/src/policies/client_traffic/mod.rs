@@ -26,6 +26,7 @@ use self::socket::{PortOwner, SocketSettings};
 use self::targeted_policy::{OwnerSettings, Placement, TargetedPolicy};
 use super::enforcement::{FailClosedCause, FailClosedScope};
 use super::left_out::translate_valid;
+use super::placement::protections;
 use crate::engine::view::TrackedResources;
 use crate::listeners::candidate::GatewayInput;
 use crate::listeners::ir_listener::IrListener;
@@ -137,6 +138,8 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
         let parent = self.parents.get(parent_index)?;
         let gateway_namespace = input.gateway.key().namespace;
         let mut candidates = self.by_specificity(parent, &listener.name);
+        let most_specific = candidates.first().and_then(|index| self.policies.get_mut(*index));
+        let unenforceable = most_specific.and_then(TargetedPolicy::check_placement);
         if parent.name.key.namespace != gateway_namespace
             && let Some(section_policy) = self.section_policy_of_chain(parent, listener, ports)
         {
@@ -144,7 +147,7 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
         }
         let (winner, ignored_protection) = self.first_covering_chain(&candidates, listener, ports, &gateway_namespace);
         let Some(winner) = winner else {
-            return ignored_protection;
+            return unenforceable.or(ignored_protection);
         };
 
         let mut placement = Placement {
@@ -161,7 +164,7 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
         }
         let policy = self.policies.get_mut(winner)?;
         let cause = policy.apply_to(view, || conventions().envoy, &placement, ir_listener);
-        cause.or(ignored_protection)
+        unenforceable.or(cause).or(ignored_protection)
     }
 
     /// The listener `owner`, and what its policy sets for the socket.
@@ -187,7 +190,7 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
     }
 
     /// The first of `candidates` that also covers the other listeners of the filter chain. Each one before it gets a
-    /// fault. Also returns why the listener's routes fail closed, if one of those is a tenant's and protects them.
+    /// fault. Also returns why the listener's routes fail closed, if one of those protects them.
     fn first_covering_chain(
         &mut self,
         candidates: &[usize],
@@ -205,7 +208,7 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
                 return (Some(index), ignored_protection);
             }
 
-            let remedy = if policy.is_on_gateway() {
+            let remedy = if policy.is_on_gateway() && policy.attached.section.is_none() {
                 "merged Gateways can't have this policy there, so move the listener to its own port"
             } else {
                 "attach the policy to the whole Gateway, or move the listener to its own port"
@@ -217,7 +220,9 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
                 listener_list(&uncovered)
             );
             let fault = Diagnostic::new(FieldPath::root(), INVALID, message);
-            if !policy.belongs_to_owner(gateway_namespace) && tenant::protects_plain_http(&policy.spec) {
+            let has_protection = protections(policy.attached.policy).any(|kind| kind.need().is_met_by(listener));
+            let is_tenants = !policy.belongs_to_owner(gateway_namespace);
+            if has_protection || (is_tenants && tenant::decides_trust(&policy.spec)) {
                 let cause = FailClosedCause::because_of(&policy.attached.policy.id, FailClosedScope::Routes, &fault);
                 ignored_protection.get_or_insert(cause);
             }

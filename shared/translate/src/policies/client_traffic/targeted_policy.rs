@@ -158,6 +158,15 @@ impl TargetedPolicy<'_, '_> {
         }
     }
 
+    /// Records the fault of a protection that no listener of its target can enforce, and returns it as a cause.
+    pub(super) fn check_placement(&mut self) -> Option<FailClosedCause> {
+        let &AttachedPolicy { policy, section } = self.attached;
+        let fault = self.parent.unenforceable(policy, section)?;
+        let cause = FailClosedCause::because_of(&policy.id, FailClosedScope::Routes, &fault);
+        self.faults.push(fault);
+        Some(cause)
+    }
+
     /// Applies it to the IR listener built for a listener. Returns why the listener's routes fail closed, if they do.
     pub(super) fn apply_to(
         &mut self,

@@ -5,6 +5,7 @@ use gateway_api::backend::tls::TlsVersion;
 use gateway_api::client_traffic_policy::ClientTrafficPolicySpec;
 use gateway_api::client_traffic_policy::tls::ClientTlsSettings;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
+use gateway_ir::protection::{Strength, client_validation};
 use gateway_ir::tls::TlsConfig;
 
 use super::connection::proxy_protocol;
@@ -119,9 +120,8 @@ const fn has_pins(tls: &TlsConfig) -> bool {
 }
 
 /// Whether Envoy rejects clients without a certificate.
-const fn requires_certificate(tls: &TlsConfig) -> bool {
-    tls.require_client_certificate
-        || (!tls.accept_untrusted && (has_pins(tls) || !tls.match_typed_subject_alt_names.is_empty()))
+fn requires_certificate(tls: &TlsConfig) -> bool {
+    client_validation(Some(tls)).is_some_and(Strength::is_required)
 }
 
 /// Whether `config` rejects every client that `baseline` rejects.
@@ -236,19 +236,14 @@ fn restrict_list(list: &mut Vec<String>, allowed: &[String]) -> bool {
 }
 
 /// Whether the policy `spec` decides which clients and requests a plain HTTP listener trusts, or may have been meant to.
-pub(super) fn protects_plain_http(spec: &ParsedSpec<ClientTrafficPolicySpec>) -> bool {
+pub(super) fn decides_trust(spec: &ParsedSpec<ClientTrafficPolicySpec>) -> bool {
     let ParsedSpec { value: spec, faults } = spec;
     let changes_headers = spec
         .headers
         .as_ref()
         .is_some_and(|headers| headers.early_request_headers.is_some());
-    let limits_connections = spec
-        .connection
-        .as_ref()
-        .is_some_and(|connection| connection.connection_limit.is_some());
     !faults.is_empty()
         || changes_headers
-        || limits_connections
         || spec.client_ip_detection.is_some()
         || proxy_protocol(spec).is_some_and(|settings| !settings.optional)
 }

@@ -18,7 +18,7 @@ use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_gateway::behavior::Conventions;
 use gateway_api::gateway_api::references::SecretObjectReference;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_api::raw_object::{RawKind, RawObject};
+use gateway_api::raw_object::RawObject;
 use gateway_api::security_policy::SecurityPolicySpec;
 use gateway_ir::destination::{AppProtocol, RouteDestination};
 use gateway_ir::security::SecurityFeatures;
@@ -184,12 +184,6 @@ fn translate_for_requests(
         closes,
         concerns_connections,
     }
-}
-
-/// Whether `policy` is a SecurityPolicy that restricts clients in a way that needs HTTP requests.
-pub(super) fn protects_requests(policy: &RawObject) -> bool {
-    let is_set = |field: &&str| *field != "cors" && policy.spec.get(field).is_some_and(|value| !value.is_null());
-    policy.id.kind == RawKind::SecurityPolicy && HTTP_ONLY_FIELDS.iter().any(is_set)
 }
 
 /// Whether a fault is about a field that applies only to HTTP routes.
