@@ -176,7 +176,8 @@ pub struct ExternalAuth {
 pub struct HttpExternalAuth {
     /// A prefix for the request's path: empty, or with a leading and no trailing `/`.
     pub path_prefix: String,
-    /// Headers of its response to forward upstream; all if empty.
+    /// Headers of its response to forward upstream. If empty, all but the control headers, or none with the runtime flag
+    /// `ExternalAuthListedHeadersOnly`.
     pub response_headers: Vec<String>,
 }
 

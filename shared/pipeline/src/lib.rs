@@ -14,7 +14,7 @@ use credentials::{RecipientIndex, RouteInputs};
 use gateway_api::config::Config;
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::envoy_gateway::RuntimeFlags;
-use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_api::envoy_proxy::envoy_version::{EnvoyFeature, EnvoyVersion};
 use gateway_api::extension_server::{HookRequest, HookRequests, HookResponses};
 use gateway_api::gateway_api::reference_grant::ReferenceGrant;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
@@ -260,6 +260,8 @@ pub struct Cache {
     translation: translate::TranslationCache,
     fleets: BTreeMap<Arc<str>, FleetCache>,
     older_proxies: OlderProxies,
+    /// The runtime flag that only xDS reads, as the previous run had it.
+    copies_only_listed_headers: bool,
     name_inputs: NameInputs,
 }
 
@@ -315,7 +317,11 @@ pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> Pipelin
     cache.fleets.retain(|key, _| translation.xds.contains_key(key));
 
     let previous_proxies = std::mem::replace(&mut cache.older_proxies, resources.older_proxies().clone());
-    let may_all_change = previous_proxies != cache.older_proxies || !config.extension_servers.is_empty();
+    let copies_only_listed_headers = resources.has_runtime_flag(RuntimeFlags::EXTERNAL_AUTH_LISTED_HEADERS_ONLY);
+    let previous_flag = std::mem::replace(&mut cache.copies_only_listed_headers, copies_only_listed_headers);
+    let may_all_change = previous_proxies != cache.older_proxies
+        || previous_flag != copies_only_listed_headers
+        || !config.extension_servers.is_empty();
 
     let mut options = xds::XdsBuildOptions::from(config);
     for (key, ir) in &translation.xds {
@@ -327,7 +333,16 @@ pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> Pipelin
         cached.fleet = fleet.cloned();
         cached.sent = None;
 
-        options.is_envoy_outdated = envoy_version(resources, config, &translation, key) < EnvoyVersion::OLDEST;
+        let envoy = envoy_version(resources, config, &translation, key);
+        let fleet_options = xds::FleetOptions {
+            copies_only_listed_headers,
+            shares_lua_vms: envoy.has(EnvoyFeature::SharedLuaVm),
+        };
+        if cached.xds.set_fleet_options(fleet_options) {
+            // The IR counts as changed.
+            cached.ir = Arc::default();
+        }
+        options.is_envoy_outdated = envoy < EnvoyVersion::OLDEST;
         options.log_cluster = match fleet {
             Some(fleet) if config.request_log => cached.update_log_cluster(&fleet.infra, config),
             _ => None,

@@ -36,7 +36,7 @@ pub use http_filters::compression::compressor_library;
 pub use http_filters::http_filter_effects;
 #[doc(hidden)]
 pub use http_filters::route_guard::skipped_protections;
-pub use options::XdsBuildOptions;
+pub use options::{FleetOptions, XdsBuildOptions};
 pub use problem::XdsProblem;
 pub use route::action::MISSING_CLUSTER;
 pub use route::host_guards::is_well_formed_host;

@@ -247,6 +247,7 @@ pub struct RuntimeFlags {
     /// `RouteMatchPrecedence` ranks matches with the same path as the Gateway API specifies;
     /// `ListenerIsolation` keeps a less specific listener from serving another's hostnames that have no route;
     /// `WeightedConnectionRejection` rejects the share of an unusable backend of a TCPRoute or TLSRoute;
+    /// `ExternalAuthListedHeadersOnly` makes an ExternalAuth filter without `allowedResponseHeaders` copy no header;
     /// `ApplyClientTrafficPolicyHTTP1SettingsToClientsOnly` keeps `http1` of ClientTrafficPolicies from affecting
     /// backends; `AlwaysSendMetadata` sends proxies the metadata of routes and clusters even if nothing in their
     /// configuration reads it; `UnknownFieldWarnings` has Envoy search its configuration for unknown and deprecated
@@ -299,6 +300,8 @@ pub struct EnvoyGatewayAdminAddress {
 
 /// These flags are values of [`RuntimeFlag::Other`], since a new variant would break programs that match on the enum.
 impl RuntimeFlags {
+    /// An ExternalAuth filter without `allowedResponseHeaders` copies no header, as Gateway API 1.7.1 specifies.
+    pub const EXTERNAL_AUTH_LISTED_HEADERS_ONLY: &str = "ExternalAuthListedHeadersOnly";
     /// Listeners have slots for the filters of their routes, so that a change of those drains no connection.
     pub const FILTER_SLOTS: &str = "FilterSlots";
     /// Clusters, secrets and route configurations have a hash in the names that Envoy gets, so that changes are atomic.
@@ -311,6 +314,7 @@ impl RuntimeFlags {
     pub const WEIGHTED_CONNECTION_REJECTION: &str = "WeightedConnectionRejection";
     /// The known flags without a variant.
     pub const OTHER_NAMES: &[&str] = &[
+        Self::EXTERNAL_AUTH_LISTED_HEADERS_ONLY,
         Self::FILTER_SLOTS,
         Self::HASHED_NAMES,
         Self::LISTENER_ISOLATION,

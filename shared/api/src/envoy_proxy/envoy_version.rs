@@ -22,7 +22,7 @@ pub enum EnvoyFeature {
     ClientCertificateIssuer,
     /// `use_alpn_protocol` of HTTP health checks.
     NegotiatedHealthChecks,
-    /// `shared_vm_id` of a route's Lua script.
+    /// `shared_vm_id` of a Lua script.
     SharedLuaVm,
     /// The JWT filter removes the headers of `claimToHeaders` from all requests, unless a runtime guard prevents it.
     ListenerWideClaimHeaders,

@@ -174,6 +174,7 @@ const EVALUATORS: &[(&str, Evaluator)] = &[
     ),
     ("dynamic_forward_proxy", Evaluator::Unreported),
     ("alternate_protocols_cache", Evaluator::Unreported),
+    ("body_length", Evaluator::Unreported),
     ("recomputed_route", Evaluator::PerRoute(recomputed_route)),
     ("router", Evaluator::Always(router)),
 ];

@@ -11,6 +11,7 @@ use super::add_cluster;
 use super::destination::EndpointType;
 use super::source::{ClusterSource, ClusterTraffic};
 use crate::message::pb::core::{HttpUri, RetryPolicy, http_uri};
+use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::wkt;
 use crate::message::values::duration;
 use crate::problem::BuildError;
@@ -67,12 +68,22 @@ impl ExternalService<'_> {
 
     /// Adds its cluster with endpoints and secrets.
     pub(crate) fn add_to(&self, resources: &mut ResourceCollector) -> Result<(), BuildError> {
+        self.add_with_filter(None, resources)
+    }
+
+    /// Like [`Self::add_to`]. The cluster of its own destination gets the `upstream_filter`.
+    pub(crate) fn add_with_filter(
+        &self,
+        upstream_filter: Option<&HttpFilter>,
+        resources: &mut ResourceCollector,
+    ) -> Result<(), BuildError> {
         let traffic = ClusterTraffic::from_policy(self.traffic.map(|traffic| &traffic.cluster));
         let Some(destination) = self.own_destination() else {
             return UrlServer::from_url(self.url)?.add_cluster(traffic, resources);
         };
         let cluster = ClusterSource {
             traffic,
+            upstream_filter,
             ..ClusterSource::for_destination(destination)
         };
         add_cluster(&cluster, resources)

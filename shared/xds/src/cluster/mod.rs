@@ -353,7 +353,7 @@ fn credential_injection<'a>(source: &ClusterSource<'a>) -> Option<&'a Credential
 
 /// The upstream HTTP filters, ending in the codec.
 fn upstream_filters(source: &ClusterSource<'_>) -> Vec<HttpFilter> {
-    let mut filters = Vec::new();
+    let mut filters = Vec::from_iter(source.upstream_filter.cloned());
     if let Some(injection) = credential_injection(source) {
         filters.push(HttpFilter {
             disabled: false,

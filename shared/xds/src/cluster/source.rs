@@ -19,6 +19,7 @@ use gateway_ir::traffic::timeout::Timeout;
 
 use super::destination::{EndpointType, endpoint_type};
 use crate::message::pb::core::TransportSocket;
+use crate::message::pb::hcm::HttpFilter;
 
 /// The traffic policy settings of a cluster.
 #[derive(Clone, Copy, Debug, Default)]
@@ -121,6 +122,8 @@ pub(crate) struct ClusterSource<'a> {
     pub(crate) stat_name: Option<&'a str>,
     /// A transport socket supplied by the caller rather than by a backend's TLS settings.
     pub(crate) transport_socket: Option<&'a TransportSocket>,
+    /// An upstream HTTP filter supplied by the caller.
+    pub(crate) upstream_filter: Option<&'a HttpFilter>,
     /// Whether a route sends requests here, in which case the route's own options apply.
     pub(crate) is_route_destination: bool,
     /// Whether that route leaves the maximum stream duration to the cluster.
@@ -147,6 +150,7 @@ impl<'a> ClusterSource<'a> {
             metadata: None,
             stat_name: None,
             transport_socket: None,
+            upstream_filter: None,
             is_route_destination: false,
             limits_streams: false,
             dynamic_resolver_protection: true,

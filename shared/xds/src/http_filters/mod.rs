@@ -15,7 +15,7 @@ use super::message::encode::encode;
 use super::message::pb::hcm::HttpFilter;
 use super::message::pb::route::Route;
 use super::message::rules;
-use super::options::XdsBuildOptions;
+use super::options::{FleetOptions, XdsBuildOptions};
 use super::problem::BuildError;
 
 pub(super) mod admission_control;
@@ -37,6 +37,7 @@ mod session_persistence;
 
 /// Filters that run user-supplied code.
 pub(super) mod extensions {
+    pub(crate) mod body_length;
     pub(crate) mod dynamic_module;
     pub(crate) mod ext_proc;
     pub(crate) mod extension_backend;
@@ -49,6 +50,7 @@ pub(super) mod security {
     pub(super) mod api_key_auth;
     pub(crate) mod authorization;
     mod authorizer_call;
+    pub(crate) mod authorizer_response;
     pub(super) mod basic_auth;
     mod client_headers;
     pub(super) mod cors;
@@ -136,6 +138,7 @@ pub(super) fn http_filters(source: &HcmSource<'_>) -> Result<Vec<HttpFilter>, Bu
         filters.append(&mut of_kind);
     }
     reorder(&mut filters, source.filter_order);
+    extensions::body_length::add_filter(source, &mut filters);
     if let Some(guard) = source.listeners.first().and_then(|chained| chained.route_guard) {
         guard.add_filters(&mut filters);
     }
@@ -177,6 +180,7 @@ pub(super) fn filter_rule_violation(source: &HttpRoute) -> Option<BuildError> {
         listener,
         routes: vec![source],
         route_guard: None,
+        fleet_options: FleetOptions::default(),
     }];
     let source = HcmSource {
         listener,

@@ -7,7 +7,7 @@ use gateway_ir::telemetry::access_log::AccessLog;
 use gateway_ir::telemetry::tracing::Tracing;
 
 use crate::http_filters::route_guard::plan::RouteGuard;
-use crate::options::XdsBuildOptions;
+use crate::options::{FleetOptions, XdsBuildOptions};
 
 /// All inputs for building a connection manager.
 #[derive(Clone, Copy, Debug)]
@@ -45,4 +45,5 @@ pub(crate) struct ChainListener<'a> {
     pub(crate) routes: Vec<&'a HttpRoute>,
     /// The guard that its routes are configured for, which is the same for all listeners of the chain.
     pub(crate) route_guard: Option<RouteGuard>,
+    pub(crate) fleet_options: FleetOptions,
 }

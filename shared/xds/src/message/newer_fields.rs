@@ -6,7 +6,7 @@ use prost::encoding::{WireType, encode_key, encode_varint};
 
 use super::decode::fields;
 use super::encode::{pack, put_field, put_message};
-use super::pb::extensions::filters::http::lua::v3::LuaPerRoute;
+use super::pb::extensions::filters::http::lua::v3::{Lua, LuaPerRoute};
 use super::pb::extensions::filters::http::oauth2::v3::OAuth2PerRoute;
 use super::pb::wkt::Any;
 
@@ -35,6 +35,16 @@ pub fn pack_with_shared_vm_id(config: &LuaPerRoute, shared_vm_id: &str) -> Any {
     if !shared_vm_id.is_empty() {
         put_field(&mut packed.value, SHARED_VM_ID, shared_vm_id.as_bytes());
     }
+    packed
+}
+
+/// The number of `Lua.shared_vm_id`.
+const SHARED_VM_ID_OF_FILTER: u32 = 9;
+
+/// Like [`pack_with_shared_vm_id`], for the config of a filter.
+pub fn pack_filter_with_shared_vm_id(config: &Lua, shared_vm_id: &str) -> Any {
+    let mut packed = pack(config);
+    put_field(&mut packed.value, SHARED_VM_ID_OF_FILTER, shared_vm_id.as_bytes());
     packed
 }
 

@@ -26,6 +26,7 @@ use crate::global::needs_empty_cluster;
 use crate::http_filters::route_guard::plan::RouteGuard;
 use crate::listener::sockets::KeptChains;
 use crate::message::pb::hcm::HttpFilter;
+use crate::options::FleetOptions;
 use crate::problem::XdsProblem;
 use crate::route::action::SharedClusters;
 use crate::route::host_guards::HostGuards;
@@ -51,9 +52,24 @@ pub struct XdsBuildCache {
     pub(crate) global: BuiltResources,
     /// The hostnames that the next translation refuses.
     pub(crate) unrouted: UnroutedHostnames,
+    pub(crate) fleet_options: FleetOptions,
 }
 
 impl XdsBuildCache {
+    /// Makes the following translations use `options`. Returns whether they differ from the previous ones, which empties
+    /// the cache.
+    #[doc(hidden)]
+    pub fn set_fleet_options(&mut self, options: FleetOptions) -> bool {
+        let differs = self.fleet_options != options;
+        if differs {
+            *self = Self {
+                fleet_options: options,
+                ..Self::default()
+            };
+        }
+        differs
+    }
+
     /// Makes the following translations refuse `hostnames`. Returns whether they differ from the previous ones.
     #[doc(hidden)]
     pub fn refuse_hostnames(&mut self, hostnames: UnroutedHostnames) -> bool {

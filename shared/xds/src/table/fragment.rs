@@ -18,7 +18,7 @@ use crate::cluster::add_cluster;
 use crate::cluster::destination::{EndpointType, endpoint_type, needs_own_cluster};
 use crate::cluster::dns::ip_family;
 use crate::cluster::source::{ClusterSource, ClusterTraffic, RequestHost};
-use crate::http_filters::extensions::{dynamic_module, ext_proc, extension_backend};
+use crate::http_filters::extensions::{body_length, dynamic_module, ext_proc, extension_backend};
 use crate::http_filters::route_guard::plan::RouteGuard;
 use crate::http_filters::security::{ext_auth, external_auth, jwt, oidc};
 use crate::http_filters::{compression, filter_rule_violation, needs_http_filters, route_filter_errors};
@@ -27,6 +27,7 @@ use crate::message::metadata::{MetadataOwner, with_metadata};
 use crate::message::pb::core::HeaderValueOption;
 use crate::message::pb::route::Route;
 use crate::message::rules;
+use crate::options::FleetOptions;
 use crate::problem::{BuildError, XdsProblem};
 use crate::route::action::SharedClusters;
 use crate::route::timeout::max_stream_duration;
@@ -48,6 +49,7 @@ pub(crate) struct RouteContext<'a> {
     pub(crate) compressors: &'a [Compression],
     /// The guard of the filter chain, if one of its routes can be recomputed.
     pub(crate) route_guard: Option<RouteGuard>,
+    pub(crate) fleet_options: FleetOptions,
 }
 
 /// The translation of one route.
@@ -105,7 +107,7 @@ fn prepare_filters(
     resources: &mut ResourceCollector,
 ) -> Vec<BuildError> {
     let mut faults = route_filter_errors(source, context.listener);
-    if let Err(fault) = add_services(source, resources) {
+    if let Err(fault) = add_services(source, context.fleet_options, resources) {
         faults.push(fault);
     }
     faults.extend(resources.take_errors());
@@ -177,6 +179,7 @@ fn encode_route(source: &HttpRoute, context: &RouteContext<'_>, closed: bool) ->
         route.metadata = extension_backend::metadata(source);
         if let Some(guard) = context.route_guard {
             guard.configure_route(&mut route, source);
+            body_length::configure_route(&mut route, source);
         }
     }
     for &header in context.location_headers {
@@ -215,21 +218,25 @@ fn encode_closed_route(source: &HttpRoute, context: &RouteContext<'_>) -> Result
 }
 
 /// Adds the services and secrets that filters of `source` need.
-fn add_services(source: &HttpRoute, resources: &mut ResourceCollector) -> Result<(), BuildError> {
+fn add_services(
+    source: &HttpRoute,
+    options: FleetOptions,
+    resources: &mut ResourceCollector,
+) -> Result<(), BuildError> {
     let services = ext_proc::services(source)
         .chain(dynamic_module::services(source))
-        .chain(extension_backend::services(source))
-        .chain(external_auth::services(source));
+        .chain(extension_backend::services(source));
     for service in services {
         service.add_to(resources)?;
     }
+    external_auth::add_services(source, options, resources)?;
 
     let Some(security) = source.security.as_deref() else {
         return Ok(());
     };
     // If several services share a server, the first one's settings apply to its cluster.
-    if let Some(service) = security.ext_auth.as_deref().and_then(ext_auth::service) {
-        service.add_to(resources)?;
+    if let Some(auth) = security.ext_auth.as_deref() {
+        ext_auth::add_service(auth, options, resources)?;
     }
     if let Some(settings) = security.jwt.as_deref() {
         for key_server in jwt::services(settings) {
@@ -394,6 +401,7 @@ mod tests {
             location_headers: &[],
             compressors: &[],
             route_guard: None,
+            fleet_options: FleetOptions::default(),
         };
         let XdsFragment {
             route,

@@ -21,7 +21,7 @@ use crate::http_filters::route_guard::plan::RouteGuard;
 use crate::http_filters::security::geo_ip;
 use crate::listener::sockets::{PortKey, PortListeners, serves_http3};
 use crate::message::pb::core::HeaderValueOption;
-use crate::options::XdsBuildOptions;
+use crate::options::{FleetOptions, XdsBuildOptions};
 use crate::route::action::SharedClusters;
 use crate::route::alt_svc;
 use crate::route::host_guards::{PortNeighbors, UnreadyHostnames, host_guards, unready_hostnames};
@@ -64,6 +64,7 @@ type PreviousStates = FxHashMap<Arc<str>, ListenerState>;
 struct FleetContext<'a> {
     ir: &'a Xds,
     options: &'a XdsBuildOptions,
+    fleet_options: FleetOptions,
     shared_names: &'a SharedClusters,
     /// Whether the fleet-wide inputs of routes are those of the previous run.
     same_route_inputs: bool,
@@ -124,6 +125,7 @@ pub(crate) fn update_listeners(
     let fleet = FleetContext {
         ir,
         options,
+        fleet_options: cache.fleet_options,
         shared_names: &cache.shared_names,
         same_route_inputs,
     };
@@ -371,6 +373,7 @@ fn update_fragments(
         compressors: &state.features.compressors,
         route_guard: state.features.route_guard,
         dynamic_resolver_protection: fleet.options.dynamic_resolver_protection,
+        fleet_options: fleet.fleet_options,
     };
     update_slots(&mut state.slots, previous_routes, &listener.routes, &context)
 }

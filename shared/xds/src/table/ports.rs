@@ -13,7 +13,7 @@ use super::listeners::{ListenerUpdate, UpdatedListener, updated_listeners};
 use crate::listener::sockets::{KeptChains, PortKey, PortListeners, build_port_listeners};
 use crate::listener::source::ChainListener;
 use crate::listener::tcp::have_same_chains;
-use crate::options::XdsBuildOptions;
+use crate::options::{FleetOptions, XdsBuildOptions};
 
 /// The HTTP listeners of this run, by name.
 type ListenersByName<'a> = FxHashMap<&'a str, UpdatedListener<'a>>;
@@ -58,7 +58,7 @@ pub(crate) fn update_ports(
         if !same_fleet || state.unrouted != unrouted || !is_unchanged(previous_port, port, &listeners) {
             state.unrouted = unrouted;
             forget_changed_chains(&mut state.chains, previous_port, port, &listeners);
-            rebuild(&mut state, port, ir, options, &listeners, changes);
+            rebuild(&mut state, port, ir, options, cache.fleet_options, &listeners, changes);
         }
         cache.ports.insert(key, state);
     }
@@ -113,6 +113,7 @@ fn rebuild(
     port: &PortListeners<'_>,
     ir: &Xds,
     options: &XdsBuildOptions,
+    fleet_options: FleetOptions,
     listeners: &ListenersByName<'_>,
     changes: &mut ContributionChanges,
 ) {
@@ -121,6 +122,7 @@ fn rebuild(
         listener,
         routes: routes_with_filters(listener, listeners),
         route_guard: route_guard(listener),
+        fleet_options,
     };
     let mut problems = Vec::new();
     let contributions = build_port_listeners(

@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 use regex::bytes::Regex;
 
 use super::reader::MetadataAccess;
+use crate::http_filters::security::authorizer_response::CONNECTION_FILTER;
 use crate::message::metadata::NAMESPACE;
 
 const TYPE_URL_PREFIX: &str = "type.googleapis.com/";
@@ -154,7 +155,8 @@ impl Patterns {
             let field = String::from_utf8_lossy(found.as_bytes());
             let (_, message) = field.split_once(TYPE_URL_PREFIX).unwrap_or_default();
             let short_name = message.strip_prefix("envoy.extensions.").unwrap_or(message);
-            if !NON_READERS.iter().any(|prefix| short_name.starts_with(prefix)) {
+            let is_listed = NON_READERS.iter().any(|prefix| short_name.starts_with(prefix));
+            if !is_listed && !is_connection_filter(encoded, found.start()) {
                 return Some(message.to_owned());
             }
         }
@@ -170,6 +172,14 @@ impl Patterns {
     fn has_reading_cel(&self, xds: &Regex, encoded: &[u8]) -> bool {
         self.cel.is_match(encoded) && xds.find_iter(encoded).any(|found| found.as_bytes() == b"xds")
     }
+}
+
+/// Whether the `Any` at `start` is the config of the agent's own script for authorization services, which reads one header.
+fn is_connection_filter(encoded: &[u8], start: usize) -> bool {
+    // The key and the length of `HttpFilter.typed_config` are between the filter's name and its config.
+    const BETWEEN: usize = 3;
+    let before = encoded.get(..start.saturating_sub(BETWEEN)).unwrap_or_default();
+    before.ends_with(CONNECTION_FILTER.as_bytes())
 }
 
 /// How `encoded`, which is one or more whole fields, can read the metadata. `None` if it can't.

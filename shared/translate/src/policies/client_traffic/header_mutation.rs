@@ -11,21 +11,21 @@ use gateway_ir::route::string_match::StringMatch;
 
 use crate::policies::attachment::spec::INVALID;
 use crate::policies::string_match::string_match;
-use crate::routes::filters::header_modifier::name_fault;
+use crate::routes::filters::header_modifier::{MessageKind, name_fault};
 use crate::routes::header_value::{header_value, suggestion};
 
 /// Translates one entry of `mutations`.
 ///
 /// # Errors
 /// The first invalid field; its path is relative to the entry.
-pub(super) fn mutation(spec: &Spec) -> Result<HeaderMutation, Diagnostic> {
+pub(super) fn mutation(kind: MessageKind, spec: &Spec) -> Result<HeaderMutation, Diagnostic> {
     let Spec {
         write,
         remove,
         remove_on_match,
     } = spec;
     match (write, remove, remove_on_match) {
-        (Some(spec), None, None) => header_write(spec)
+        (Some(spec), None, None) => header_write(kind, spec)
             .map(HeaderMutation::Write)
             .map_err(|fault| fault.within("write")),
         (None, Some(name), None) => mutable_header_name("remove", name).map(HeaderMutation::Remove),
@@ -48,7 +48,10 @@ fn mutable_header_name(field: &str, name: &str) -> Result<String, Diagnostic> {
     }
 }
 
-fn header_write(spec: &WriteSpec) -> Result<HeaderWrite, Diagnostic> {
+fn header_write(kind: MessageKind, spec: &WriteSpec) -> Result<HeaderWrite, Diagnostic> {
+    if let Some(message) = kind.write_fault(&spec.header) {
+        return Err(Diagnostic::new(FieldPath::field("name"), INVALID, message).within("header"));
+    }
     let WriteSpec {
         header: HttpHeader { name, value },
         action,

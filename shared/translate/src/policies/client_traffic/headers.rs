@@ -19,7 +19,7 @@ use gateway_ir::route::string_match::StringMatch;
 use super::header_mutation::mutation;
 use crate::policies::attachment::spec::INVALID;
 use crate::policies::string_match::string_matches;
-use crate::routes::filters::header_modifier::header_to_add;
+use crate::routes::filters::header_modifier::{MessageKind, header_to_add};
 use crate::routes::header_value;
 
 /// The largest `max_request_headers_kb` that Envoy accepts.
@@ -46,8 +46,8 @@ pub(super) fn apply(
         late_response_headers,
         host,
     } = settings;
-    let early = changes("earlyRequestHeaders", early_request_headers.as_ref(), faults);
-    let late = changes("lateResponseHeaders", late_response_headers.as_ref(), faults);
+    let early = changes(MessageKind::Request, early_request_headers.as_ref(), faults);
+    let late = changes(MessageKind::Response, late_response_headers.as_ref(), faults);
 
     let mut certificate = None;
     if let Some(spec) = x_forwarded_client_cert {
@@ -183,8 +183,8 @@ struct HeaderChanges {
     remove_on_match: Vec<StringMatch>,
 }
 
-/// The header mutations in `field`. Outside `mutations`, the first entry for a header wins; names are case-insensitive.
-fn changes(field: &'static str, filter: Option<&EnvoyHttpHeaderFilter>, faults: &mut Vec<Diagnostic>) -> HeaderChanges {
+/// The header mutations for one `kind` of message. Outside `mutations`, the first entry for a header wins; names are case-insensitive.
+fn changes(kind: MessageKind, filter: Option<&EnvoyHttpHeaderFilter>, faults: &mut Vec<Diagnostic>) -> HeaderChanges {
     let Some(filter) = filter else {
         return HeaderChanges::default();
     };
@@ -196,18 +196,22 @@ fn changes(field: &'static str, filter: Option<&EnvoyHttpHeaderFilter>, faults: 
         remove,
         remove_on_match,
     } = filter;
+    let field = match kind {
+        MessageKind::Request => "earlyRequestHeaders",
+        MessageKind::Response => "lateResponseHeaders",
+    };
     let mut report = |fault: Diagnostic| faults.push(in_headers(fault.within(field)));
     let mut changes = HeaderChanges::default();
 
     for (index, spec) in mutations.iter().enumerate() {
-        match mutation(spec) {
+        match mutation(kind, spec) {
             Ok(mutation) => changes.ordered.push(mutation),
             Err(fault) => report(fault.within_item("mutations", index)),
         }
     }
-    changes.add_headers(HeaderList::Add, add, &mut report);
-    changes.add_headers(HeaderList::Set, set, &mut report);
-    changes.add_headers(HeaderList::AddIfAbsent, add_if_absent, &mut report);
+    changes.add_headers(kind, HeaderList::Add, add, &mut report);
+    changes.add_headers(kind, HeaderList::Set, set, &mut report);
+    changes.add_headers(kind, HeaderList::AddIfAbsent, add_if_absent, &mut report);
     changes.remove_headers(remove, &mut report);
     changes.remove_on_match = string_matches("removeOnMatch", "", remove_on_match, &mut report);
 
@@ -239,9 +243,15 @@ impl HeaderList {
 
 impl HeaderChanges {
     /// Adds the headers of one list, except those that an earlier entry names. Invalid ones are passed to `report`.
-    fn add_headers(&mut self, list: HeaderList, headers: &[HttpHeader], mut report: impl FnMut(Diagnostic)) {
+    fn add_headers(
+        &mut self,
+        kind: MessageKind,
+        list: HeaderList,
+        headers: &[HttpHeader],
+        mut report: impl FnMut(Diagnostic),
+    ) {
         for (index, header) in headers.iter().enumerate() {
-            match added_header(list, header) {
+            match added_header(kind, list, header) {
                 Ok(added) => {
                     if !self
                         .add
@@ -270,7 +280,10 @@ impl HeaderChanges {
 }
 
 /// Translates one entry of `list`. The path of a fault is relative to the entry.
-fn added_header(list: HeaderList, header: &HttpHeader) -> Result<AddHeader, Diagnostic> {
+fn added_header(kind: MessageKind, list: HeaderList, header: &HttpHeader) -> Result<AddHeader, Diagnostic> {
+    if let Some(message) = kind.write_fault(header) {
+        return Err(Diagnostic::new(FieldPath::field("name"), INVALID, message));
+    }
     let append = list == HeaderList::Add;
     match header_to_add(header, append) {
         Ok(added) => Ok(AddHeader {

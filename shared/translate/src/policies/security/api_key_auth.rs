@@ -8,7 +8,7 @@ use gateway_api::security_policy::{ApiKeyAuth as Spec, ExtractFrom as LocationSp
 use gateway_ir::security::api_key_auth::{ApiKeyAuth, ApiKeyCredential, ExtractFrom};
 use gateway_ir::serialization::bytes::PrivateBytes;
 
-use super::{PolicyInput, check_header, invalid};
+use super::{PolicyInput, check_header, check_written_header, invalid};
 
 /// Translates API key authentication.
 pub(super) fn api_key_auth(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<ApiKeyAuth, Diagnostic> {
@@ -27,7 +27,7 @@ pub(super) fn api_key_auth(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Resu
 
     let credentials = credentials(input, credential_refs)?;
     if let Some(header) = forward_client_id_header {
-        check_header(header).map_err(|fault| fault.within("forwardClientIDHeader"))?;
+        check_written_header(header).map_err(|fault| fault.within("forwardClientIDHeader"))?;
     }
     let mut locations = Vec::with_capacity(extract_from.len());
     for (index, spec) in extract_from.iter().enumerate() {

@@ -6,7 +6,7 @@ use gateway_ir::security::basic_auth::BasicAuth;
 use gateway_ir::serialization::bytes::PrivateBytes;
 use gateway_ir::values::htpasswd;
 
-use super::{PolicyInput, check_header, invalid};
+use super::{PolicyInput, check_written_header, invalid};
 
 /// The key of the Secret with users and passwords.
 const KEY: &str = ".htpasswd";
@@ -22,7 +22,7 @@ pub(super) fn basic_auth(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result
     let written = input.secret(owner, users, KEY).map_err(fault)?;
     let users = htpasswd::read(&written).map_err(|error| fault(invalid(format!("{KEY}: {error}"))))?;
     if let Some(header) = forward_username_header {
-        check_header(header).map_err(|fault| fault.within("forwardUsernameHeader"))?;
+        check_written_header(header).map_err(|fault| fault.within("forwardUsernameHeader"))?;
     }
     Ok(BasicAuth {
         name: super::name(owner),

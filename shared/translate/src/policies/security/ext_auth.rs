@@ -5,6 +5,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use gateway_api::backend::cluster_settings::{ClusterSettings, EnvoyBackendRef};
+use gateway_api::control_headers;
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::gateway_api::references::{BackendObjectReference, SecretObjectReference};
 use gateway_api::kubernetes::metadata::ObjectKey;
@@ -121,7 +122,7 @@ pub(super) fn ext_auth(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<E
         .resolve(input, owner)
         .map_err(|fault| fault.within(service.field))?;
     let (http, grpc) = match http {
-        Some(spec) => (Some(http_service(spec, destination, authority)), None),
+        Some(spec) => (Some(http_service(spec, destination, authority)?), None),
         None => (None, Some(GrpcExtAuthService { destination, authority })),
     };
 
@@ -148,14 +149,21 @@ pub(super) fn ext_auth(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<E
     })
 }
 
-fn http_service(spec: &HttpSpec, destination: RouteDestination, authority: String) -> HttpExtAuthService {
-    HttpExtAuthService {
+fn http_service(
+    spec: &HttpSpec,
+    destination: RouteDestination,
+    authority: String,
+) -> Result<HttpExtAuthService, Diagnostic> {
+    if let Some((index, message)) = control_headers::copy_fault(&spec.headers_to_backend) {
+        return Err(invalid(message).within_item("headersToBackend", index).within("http"));
+    }
+    Ok(HttpExtAuthService {
         destination,
         authority,
         path: spec.path.clone().unwrap_or_default(),
         path_override: spec.path_override.clone().unwrap_or_default(),
         headers_to_backend: spec.headers_to_backend.clone(),
-    }
+    })
 }
 
 fn forwarded_body(spec: &BodySpec) -> BodyToExtAuth {

@@ -9,7 +9,7 @@ use gateway_api::security_policy::jwt::{
 use gateway_ir::security::jwt::{Jwt, JwtProvider, RemoteJwks};
 use gateway_ir::values::json_web_keys;
 
-use super::{PolicyInput, check_header, external_service, invalid};
+use super::{PolicyInput, check_header, check_written_header, external_service, invalid};
 use crate::policies::cluster_settings;
 
 /// The ConfigMap key that holds a JWKS.
@@ -116,7 +116,7 @@ fn check_claim(input: &PolicyInput<'_, '_, '_>, spec: &ClaimToHeader) -> Result<
         claim,
         claim_path,
     } = spec;
-    check_header(header).map_err(|fault| fault.within("header"))?;
+    check_written_header(header).map_err(|fault| fault.within("header"))?;
     if claim_path.is_empty() {
         if claim.as_deref().is_none_or(str::is_empty) {
             return Err(invalid("a claim name is required").within("claim"));

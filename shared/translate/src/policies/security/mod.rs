@@ -14,6 +14,7 @@ mod oidc;
 use std::collections::BTreeMap;
 
 use gateway_api::backend::cluster_settings::EnvoyBackendRef;
+use gateway_api::control_headers;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_gateway::behavior::Conventions;
 use gateway_api::gateway_api::references::SecretObjectReference;
@@ -216,6 +217,14 @@ fn check_header(name: &str) -> Result<(), Diagnostic> {
     match HeaderName::from_bytes(name.as_bytes()) {
         Ok(_) => Ok(()),
         Err(_) => Err(invalid(format!("{name:?} is not a valid header name"))),
+    }
+}
+
+/// Validates the name of a header that the policy writes into requests.
+fn check_written_header(name: &str) -> Result<(), Diagnostic> {
+    match control_headers::write_fault(name) {
+        Some(message) => Err(invalid(message)),
+        None => check_header(name),
     }
 }
 

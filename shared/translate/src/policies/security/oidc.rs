@@ -20,7 +20,7 @@ use gateway_resources::externals::OidcEndpoints;
 use gateway_resources::fetch_requests::Issuer;
 use ring::hmac;
 
-use super::{PolicyInput, check_header, external_service, invalid, name};
+use super::{PolicyInput, check_header, check_written_header, external_service, invalid, name};
 use crate::policies::cluster_settings;
 
 /// The key of the Secret with the client's secret.
@@ -74,7 +74,7 @@ pub(super) fn oidc(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Oidc,
     let redirect_path = redirect_path(redirect_url).map_err(|error| invalid(error).within("redirectURL"))?;
     SubstitutionFormat::new(redirect_url).map_err(|error| invalid(error).within("redirectURL"))?;
     if let Some(forwarding) = forward_id_token {
-        check_header(&forwarding.header).map_err(|fault| fault.within("header").within("forwardIDToken"))?;
+        check_written_header(&forwarding.header).map_err(|fault| fault.within("header").within("forwardIDToken"))?;
     }
     let post_logout_redirect = match post_logout_redirect {
         Some(spec) => logout_redirect(input, spec).map_err(|fault| fault.within("postLogoutRedirect"))?,

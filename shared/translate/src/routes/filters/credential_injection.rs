@@ -1,5 +1,6 @@
 //! `credentialInjection` of an HTTPRouteFilter: a credential from a Secret, added to requests.
 
+use gateway_api::control_headers;
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::gateway_api::references::SecretObjectReference;
 use gateway_api::http_route_filter::{HttpCredentialInjectionFilter, HttpRouteFilterResource};
@@ -32,10 +33,7 @@ pub fn apply(
         overwrite,
         credential: _,
     } = injection;
-    if let Some(name) = header
-        && name.contains(['\0', '\n', '\r'])
-    {
-        let message = format!("{name:?} is not a header name: remove the line break or NUL character");
+    if let Some(message) = header.as_deref().and_then(name_fault) {
         let path = FieldPath::field("header").within("credentialInjection");
         return Err(filters.fail_closed(RouteFault::accepted(path, reason::UNSUPPORTED_VALUE, message)));
     }
@@ -57,6 +55,16 @@ pub fn apply(
         credential,
     });
     Ok(())
+}
+
+/// Why the header `name` can't carry a credential, if so.
+fn name_fault(name: &str) -> Option<String> {
+    if name.contains(['\0', '\n', '\r']) {
+        return Some(format!(
+            "{name:?} is not a header name: remove the line break or NUL character"
+        ));
+    }
+    control_headers::write_fault(name)
 }
 
 /// The credential in the Secret that the HTTPRouteFilter `filter` refers to. Fault paths are relative to the reference.

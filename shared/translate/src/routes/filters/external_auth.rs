@@ -1,5 +1,6 @@
 //! The ExternalAuth filter: a service allows or denies each request of a rule or backendRef.
 
+use gateway_api::control_headers;
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::gateway_api::http_route_rule_filter::{
     ForwardBodyConfig, GrpcAuthConfig, HttpAuthConfig, HttpExternalAuthFilter, HttpRouteExternalAuthProtocol,
@@ -58,7 +59,7 @@ fn external_auth(
         http,
     } = match protocol {
         HttpRouteExternalAuthProtocol::Grpc => ProtocolSettings::from_grpc(grpc.clone().unwrap_or_default()),
-        HttpRouteExternalAuthProtocol::Http => ProtocolSettings::from_http(http.clone().unwrap_or_default()),
+        HttpRouteExternalAuthProtocol::Http => ProtocolSettings::from_http(http.clone().unwrap_or_default())?,
     };
     let max_body_bytes = max_body_bytes(forward_body.clone().unwrap_or_default())?;
 
@@ -96,24 +97,28 @@ impl ProtocolSettings {
         }
     }
 
-    fn from_http(config: HttpAuthConfig) -> Self {
+    fn from_http(config: HttpAuthConfig) -> Result<Self, RouteFault> {
         let HttpAuthConfig {
             path,
             allowed_headers,
             allowed_response_headers,
         } = config;
+        if let Some((index, message)) = control_headers::copy_fault(&allowed_response_headers) {
+            let path = FieldPath::root().within_item("allowedResponseHeaders", index);
+            return Err(RouteFault::unsupported(path.within("http"), message));
+        }
         let path_prefix = match path.as_deref().unwrap_or_default().trim_matches('/') {
             "" => String::new(),
             path => format!("/{path}"),
         };
-        Self {
+        Ok(Self {
             speaks: AppProtocol::Http,
             request_headers: allowed_headers,
             http: Some(HttpExternalAuth {
                 path_prefix,
                 response_headers: allowed_response_headers,
             }),
-        }
+        })
     }
 }
 

@@ -1,5 +1,6 @@
 //! The filters RequestHeaderModifier and ResponseHeaderModifier: headers to add, set and remove.
 
+use gateway_api::control_headers;
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::gateway_api::http_route_rule_filter::{HttpHeader, HttpHeaderFilter, HttpRouteRuleFilter};
 use gateway_ir::route::header::AddHeader;
@@ -8,6 +9,23 @@ use crate::decision::RouteFault;
 use crate::routes::filters::{FilterLocation, Filters};
 use crate::routes::header_value;
 use crate::routes::scope::RouteScope;
+
+/// The message whose headers are changed.
+#[derive(Clone, Copy)]
+pub(crate) enum MessageKind {
+    Request,
+    Response,
+}
+
+impl MessageKind {
+    /// Why `header` can't be written into such a message, if so.
+    pub(crate) fn write_fault(self, header: &HttpHeader) -> Option<String> {
+        match self {
+            Self::Request => control_headers::format_fault(&header.name, &header.value),
+            Self::Response => None,
+        }
+    }
+}
 
 /// Changes headers of requests.
 pub fn requests(
@@ -20,6 +38,7 @@ pub fn requests(
         return Vec::new();
     };
     modify(
+        MessageKind::Request,
         modifier,
         &mut filters.add_request_headers,
         &mut filters.remove_request_headers,
@@ -40,6 +59,7 @@ pub fn responses(
         return Vec::new();
     };
     modify(
+        MessageKind::Response,
         modifier,
         &mut filters.add_response_headers,
         &mut filters.remove_response_headers,
@@ -52,15 +72,20 @@ pub fn responses(
 /// Adds the changes in `filter` to `add` and `remove`. In each list, the first entry of a name in any case wins.
 /// A header that can't be modified is a fault, and the others still apply. Paths are relative to the filter's own
 /// field.
-fn modify(filter: &HttpHeaderFilter, add: &mut Vec<AddHeader>, remove: &mut Vec<String>) -> Vec<RouteFault> {
+fn modify(
+    kind: MessageKind,
+    filter: &HttpHeaderFilter,
+    add: &mut Vec<AddHeader>,
+    remove: &mut Vec<String>,
+) -> Vec<RouteFault> {
     let mut faults = Vec::new();
     for (index, header) in filter.add.iter().enumerate() {
-        if let Err(fault) = add_header(add, header, true) {
+        if let Err(fault) = add_header(kind, add, header, true) {
             faults.push(fault.within_item("add", index));
         }
     }
     for (index, header) in filter.set.iter().enumerate() {
-        if let Err(fault) = add_header(add, header, false) {
+        if let Err(fault) = add_header(kind, add, header, false) {
             faults.push(fault.within_item("set", index));
         }
     }
@@ -75,7 +100,15 @@ fn modify(filter: &HttpHeaderFilter, add: &mut Vec<AddHeader>, remove: &mut Vec<
 }
 
 /// Validates `header` and adds it to `headers`, unless it repeats one of them.
-fn add_header(headers: &mut Vec<AddHeader>, header: &HttpHeader, append: bool) -> Result<(), RouteFault> {
+fn add_header(
+    kind: MessageKind,
+    headers: &mut Vec<AddHeader>,
+    header: &HttpHeader,
+    append: bool,
+) -> Result<(), RouteFault> {
+    if let Some(message) = kind.write_fault(header) {
+        return Err(RouteFault::unsupported(FieldPath::field("name"), message));
+    }
     let translated = match header_to_add(header, append) {
         Ok(translated) => translated,
         Err((field, message)) => {
@@ -151,7 +184,7 @@ mod tests {
         };
         let mut add = Vec::new();
         let mut remove = Vec::new();
-        assert!(modify(&filter, &mut add, &mut remove).is_empty());
+        assert!(modify(MessageKind::Request, &filter, &mut add, &mut remove).is_empty());
         let added: Vec<_> = add
             .iter()
             .map(|header| (header.name.as_str(), header.value[0].as_str(), header.append))
@@ -174,7 +207,7 @@ mod tests {
         };
         let mut add = Vec::new();
         let mut remove = Vec::new();
-        let faults = modify(&filter, &mut add, &mut remove);
+        let faults = modify(MessageKind::Request, &filter, &mut add, &mut remove);
         let paths: Vec<_> = faults.iter().map(|fault| fault.diagnostic.path.to_string()).collect();
         assert_eq!(
             paths,

@@ -8,14 +8,16 @@ use gateway_ir::route::http::HttpRoute;
 use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
-use crate::message::newer_fields::pack_with_shared_vm_id;
+use crate::message::newer_fields::{pack_filter_with_shared_vm_id, pack_with_shared_vm_id};
 use crate::message::pb::core::DataSource;
 use crate::message::pb::core::data_source::Specifier;
 use crate::message::pb::extensions::filters::http::lua::v3::lua_per_route::Override;
 use crate::message::pb::extensions::filters::http::lua::v3::{Lua as Filter, LuaPerRoute};
 use crate::message::pb::hcm::HttpFilter;
+use crate::message::pb::hcm::http_filter::ConfigType;
 use crate::message::pb::route::Route;
-use crate::message::values::json_object;
+use crate::message::values::{boolean, json_object};
+use crate::options::FleetOptions;
 use crate::problem::BuildError;
 
 /// Empty filters are added in blocks, because a listener is drained when their number changes.
@@ -126,6 +128,30 @@ fn filter(source: &Lua) -> HttpFilter {
             ..Filter::default()
         },
     )
+}
+
+/// The filter `name`, which runs a `script` of the agent. Its statistics stay apart from those of the users' scripts.
+pub(crate) fn own_filter(name: &str, script: String, options: FleetOptions) -> HttpFilter {
+    let config = Filter {
+        default_source_code: Some(DataSource {
+            specifier: Some(Specifier::InlineString(script)),
+            ..DataSource::default()
+        }),
+        stat_prefix: name.trim_start_matches("envoy.filters.http.").to_owned(),
+        clear_route_cache: Some(boolean(false)),
+        ..Filter::default()
+    };
+    // Otherwise each copy of the filter takes about 90 KiB in each thread.
+    let packed = if options.shares_lua_vms {
+        pack_filter_with_shared_vm_id(&config, name)
+    } else {
+        pack(&config)
+    };
+    HttpFilter {
+        name: name.to_owned(),
+        config_type: Some(ConfigType::TypedConfig(packed)),
+        ..HttpFilter::default()
+    }
 }
 
 fn code(source: &Lua) -> DataSource {

@@ -31,7 +31,7 @@ use crate::message::pb::route::Route;
 
 const GUARD: &str = "envoy.filters.http.recomputed_route";
 /// The recorder before all filters that can recompute the route. Like the others, it writes the state with its name.
-const FIRST_RECORDER: &str = "envoy.filters.http.recomputed_route.record";
+pub(super) const FIRST_RECORDER: &str = "envoy.filters.http.recomputed_route.record";
 /// It keeps the guard's statistics and metadata apart from those of `authorization`.
 const STAT_PREFIX: &str = "recomputed_route";
 
@@ -189,12 +189,17 @@ fn recorder_name(protection: &Protection, place: Recorded) -> String {
 
 /// Makes `recorder` write the `fingerprints` for the requests that have `route` by then.
 fn record(route: &mut Route, recorder: &str, fingerprints: &[String]) {
+    add_state(route, recorder, recorder, fingerprints.join(" "));
+}
+
+/// Makes `recorder` also write the format string `format` into the state `key`.
+pub(super) fn add_state(route: &mut Route, recorder: &str, key: &str, format: String) {
     let text = DataSource {
-        specifier: Some(Specifier::InlineString(fingerprints.join(" "))),
+        specifier: Some(Specifier::InlineString(format)),
         ..DataSource::default()
     };
     let state = FilterStateValue {
-        key: Some(filter_state_value::Key::ObjectKey(recorder.to_owned())),
+        key: Some(filter_state_value::Key::ObjectKey(key.to_owned())),
         factory_key: "envoy.string".to_owned(),
         value: Some(filter_state_value::Value::FormatString(SubstitutionFormatString {
             format: Some(Format::TextFormatSource(text)),
@@ -206,7 +211,11 @@ fn record(route: &mut Route, recorder: &str, fingerprints: &[String]) {
         on_request_headers: vec![state],
         ..SetFilterState::default()
     };
-    route.typed_per_filter_config.insert(recorder.to_owned(), pack(&config));
+    let added = pack(&config);
+    let packed = route.typed_per_filter_config.entry(recorder.to_owned()).or_default();
+    packed.type_url = added.type_url;
+    // The lists of encoded messages are joined when their bytes are.
+    packed.value.extend(added.value);
 }
 
 fn guard(rules: Option<Rules>) -> Rbac {

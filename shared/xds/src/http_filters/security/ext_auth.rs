@@ -8,6 +8,7 @@ use gateway_ir::security::ext_auth::{
 
 use crate::cluster::external_service::ExternalService;
 use crate::http_filters::kind::{self, HttpFilterKind};
+use crate::http_filters::security::authorizer_response;
 use crate::http_filters::security::client_headers::AuthorizerHeaders;
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
@@ -23,7 +24,9 @@ use crate::message::pb::route::Route;
 use crate::message::pb::types::{HttpStatus, StatusCode};
 use crate::message::pb::wkt;
 use crate::message::values::{cluster_grpc_service, duration};
+use crate::options::FleetOptions;
 use crate::problem::BuildError;
+use crate::table::resources::ResourceCollector;
 
 pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
     route,
@@ -106,8 +109,22 @@ fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
     Ok(())
 }
 
+/// Adds the cluster of the authorization service. Merged policies share it, so it doesn't depend on `headersToBackend`.
+pub(crate) fn add_service(
+    source: &ExtAuth,
+    options: FleetOptions,
+    resources: &mut ResourceCollector,
+) -> Result<(), BuildError> {
+    let Some(service) = service(source) else { return Ok(()) };
+    let filter = source
+        .http
+        .is_some()
+        .then(|| authorizer_response::connection_filter(options));
+    service.add_with_filter(filter.as_ref(), resources)
+}
+
 /// The authorization service.
-pub(crate) fn service(source: &ExtAuth) -> Option<ExternalService<'_>> {
+fn service(source: &ExtAuth) -> Option<ExternalService<'_>> {
     let destination = match &source.http {
         Some(http) => &http.destination,
         None => &source.grpc.as_ref()?.destination,
@@ -167,6 +184,7 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
         with_request_body: body_to_ext_auth.as_ref().map(request_body),
         allowed_headers: headers.allowed(),
         status_on_error: status_on_error.map(|code| HttpStatus { code }),
+        decoder_header_mutation_rules: http.is_none().then(authorizer_response::grpc_rules),
         services: Some(services),
         ..ExtAuthz::default()
     };

@@ -9,6 +9,7 @@ use gateway_ir::route::http::HttpRoute;
 
 use crate::cluster::external_service::{ExternalService, TIMEOUT};
 use crate::http_filters::kind::{self, HttpFilterKind};
+use crate::http_filters::security::authorizer_response;
 use crate::http_filters::security::client_headers::AuthorizerHeaders;
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::pb::core::{ApiVersion, GrpcService, HttpUri, http_uri};
@@ -18,14 +19,15 @@ use crate::message::pb::extensions::filters::http::ext_authz::v3::{
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::matcher::string_matcher::MatchPattern;
 use crate::message::pb::matcher::{ListStringMatcher, StringMatcher};
-use crate::message::pb::mutation_rules::HeaderMutationRules;
 use crate::message::pb::route::Route;
 use crate::message::pb::route::route::Action;
 use crate::message::pb::route::route_action::ClusterSpecifier;
 use crate::message::pb::route::weighted_cluster::ClusterWeight;
 use crate::message::string_match::trusted_regex;
-use crate::message::values::{boolean, cluster_grpc_service, duration};
+use crate::message::values::{cluster_grpc_service, duration};
+use crate::options::FleetOptions;
 use crate::problem::BuildError;
+use crate::table::resources::ResourceCollector;
 
 pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
     route,
@@ -34,15 +36,11 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
     ..HttpFilterKind::new("envoy.filters.http.external_auth", chain)
 };
 
-/// Headers that describe the service's own response. They would corrupt the request.
-const RESPONSE_ONLY_HEADERS: &str =
-    "content-(length|type|encoding)|transfer-encoding|connection|keep-alive|upgrade|te|trailer";
-
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let mut filters = Vec::new();
     for auth in chained.routes.iter().flat_map(|route| route.all_external_auth()) {
         filters.extend(authorizer_headers(auth).filters());
-        filters.push(filter(auth));
+        filters.push(filter(auth, chained.fleet_options));
     }
     Ok(filters)
 }
@@ -98,20 +96,32 @@ fn authorizer_headers(source: &ExternalAuth) -> AuthorizerHeaders<'_> {
     )
 }
 
-/// The route's authorization services.
-pub(crate) fn services(source: &HttpRoute) -> impl Iterator<Item = ExternalService<'_>> {
-    source.all_external_auth().map(|auth| ExternalService {
-        destination: Some(&auth.destination),
-        url: "",
-        traffic: None,
-    })
+/// Adds the clusters of the route's authorization services.
+pub(crate) fn add_services(
+    source: &HttpRoute,
+    options: FleetOptions,
+    resources: &mut ResourceCollector,
+) -> Result<(), BuildError> {
+    for auth in source.all_external_auth() {
+        let service = ExternalService {
+            destination: Some(&auth.destination),
+            url: "",
+            traffic: None,
+        };
+        let filter = auth
+            .http
+            .is_some()
+            .then(|| authorizer_response::connection_filter(options));
+        service.add_with_filter(filter.as_ref(), resources)?;
+    }
+    Ok(())
 }
 
 fn filter_name(source: &ExternalAuth) -> String {
     format!("{}/{}", KIND.name, source.destination.name)
 }
 
-fn filter(source: &ExternalAuth) -> HttpFilter {
+fn filter(source: &ExternalAuth, options: FleetOptions) -> HttpFilter {
     let ExternalAuth {
         destination,
         authority,
@@ -119,8 +129,10 @@ fn filter(source: &ExternalAuth) -> HttpFilter {
         request_headers: _,
         max_body_bytes,
     } = source;
+    let has_no_list = http.as_ref().is_some_and(|http| http.response_headers.is_empty());
+    let copies_all_headers = has_no_list && !options.copies_only_listed_headers;
     let services = match http {
-        Some(http) => ext_authz::Services::HttpService(http_service(source, http)),
+        Some(http) => ext_authz::Services::HttpService(http_service(source, http, copies_all_headers)),
         None => ext_authz::Services::GrpcService(GrpcService {
             timeout: Some(duration(TIMEOUT)),
             ..cluster_grpc_service(&destination.name, authority)
@@ -137,30 +149,29 @@ fn filter(source: &ExternalAuth) -> HttpFilter {
         ..ExtAuthz::default()
     };
 
-    let copies_all_headers = http.as_ref().is_some_and(|http| http.response_headers.is_empty());
-    if copies_all_headers {
-        // These rules also keep `host` and Envoy's own headers as they are.
-        config.decoder_header_mutation_rules = Some(HeaderMutationRules {
-            disallow_system: Some(boolean(true)),
-            disallow_expression: Some(trusted_regex(RESPONSE_ONLY_HEADERS)),
-            ..HeaderMutationRules::default()
-        });
+    if http.is_none() {
+        config.decoder_header_mutation_rules = Some(authorizer_response::grpc_rules());
+    } else if copies_all_headers {
+        config.decoder_header_mutation_rules = Some(authorizer_response::rules_without_list());
     }
     kind::disabled(&filter_name(source), &config)
 }
 
-fn http_service(source: &ExternalAuth, http: &HttpExternalAuth) -> HttpService {
+fn http_service(source: &ExternalAuth, http: &HttpExternalAuth, copies_all_headers: bool) -> HttpService {
     let HttpExternalAuth {
         path_prefix,
         response_headers: _,
     } = http;
     let cluster = source.destination.name.to_string();
     let headers = authorizer_headers(source);
-    // Without a list, all headers of the service's response are copied to the request.
-    let response = headers.response().unwrap_or_else(|| AuthorizationResponse {
-        allowed_upstream_headers: Some(every_header()),
-        ..AuthorizationResponse::default()
-    });
+    let authorization_response = if copies_all_headers {
+        Some(AuthorizationResponse {
+            allowed_upstream_headers: Some(every_header()),
+            ..AuthorizationResponse::default()
+        })
+    } else {
+        headers.response()
+    };
     HttpService {
         server_uri: Some(HttpUri {
             uri: format!("http://{}", source.authority),
@@ -169,7 +180,7 @@ fn http_service(source: &ExternalAuth, http: &HttpExternalAuth) -> HttpService {
         }),
         path_prefix: path_prefix.clone(),
         authorization_request: headers.request(),
-        authorization_response: Some(response),
+        authorization_response,
         ..HttpService::default()
     }
 }
