@@ -466,6 +466,21 @@ catalogue! {
         Envoy, Lasting, Mistake, of Object, rests on [], means [],
         "The setting protects nothing, so the agent ignores it. `explain` reports a warning, and `analyze` an error.",
         "Correct or remove the field that the finding names.";
+    UNUSABLE_CEL_ATTRIBUTE = 2250, Warning, "A CEL expression reads an attribute without a value",
+        Envoy, Lasting, Mistake, of Object, rests on [], means [],
+        "Envoy accepts any name in a CEL expression, and the expression then fails for every request: a `Deny` rule denies \
+         nothing, a log has no entries, or a header is empty. An authorization rule can't read `response` or `upstream`.",
+        "Use one of Envoy's attributes: https://www.envoyproxy.io/docs/envoy/latest/intro/arch_overview/advanced/attributes";
+    MALFORMED_PATH = 2251, Warning, "A path has a query, a fragment or no leading slash",
+        Envoy, Lasting, Mistake, of Object, rests on [], means [RuleStillServes],
+        "Envoy appends the rest of the request's path and its query to a new path as it is written, also after a `?` or `#`. \
+         A pattern for the path never sees the query.",
+        "Write only a path. To change the query, use a Lua script. To match it, use `queryParams`.";
+    HEADER_LOST = 2252, Warning, "A header for the backend is removed or overwritten",
+        Envoy, Lasting, OftenIntended, of Object, rests on [], means [RuleStillServes],
+        "Envoy changes request headers in this order, whatever the order of the filters is: authentication and external \
+         authorization, the rule's credential, the backendRef's header modifier, the rule's header modifier, the backendRef's credential.",
+        "Remove the later change, or use another header. To replace a client's credential, set `overwrite: true`.";
     HOSTNAME_WITHHELD = 2261, Error, "A protected listener that isn't ready keeps the hostname",
         Envoy, Lasting, Mistake, of Object, rests on [Listeners], means [],
         "The Route is attached to a wildcard listener. A more specific listener for its hostname has a protected Route, and \

@@ -126,16 +126,8 @@ fn check_nesting(expression: &str) -> Result<(), String> {
 /// Checks the calls in `tree`, and that it has at most `levels`.
 fn walk(tree: &IdedExpr, levels: u16) -> Result<(), String> {
     let below = levels.checked_sub(1).ok_or_else(too_deep)?;
-    let children: Vec<&IdedExpr> = match &tree.expr {
-        Expr::Ident(_) | Expr::Literal(_) => Vec::new(),
-        Expr::Select(select) => vec![&select.operand],
-        Expr::List(list) => list.elements.iter().collect(),
-        Expr::Map(map) => map.entries.iter().flat_map(operands).collect(),
-        Expr::Struct(message) => message.entries.iter().flat_map(operands).collect(),
-        Expr::Call(call) if is_available(call) => {
-            check_pattern(call)?;
-            call.target.as_deref().into_iter().chain(&call.args).collect()
-        }
+    match &tree.expr {
+        Expr::Call(call) if is_available(call) => check_pattern(call)?,
         Expr::Call(call) => {
             let name = &call.func_name;
             let count = call.args.len();
@@ -144,12 +136,25 @@ fn walk(tree: &IdedExpr, levels: u16) -> Result<(), String> {
         Expr::Comprehension(_) | Expr::Unspecified => {
             return Err("Envoy doesn't support comprehensions such as exists and map".to_owned());
         }
-    };
+        Expr::Ident(_) | Expr::Literal(_) | Expr::Select(_) | Expr::List(_) | Expr::Map(_) | Expr::Struct(_) => {}
+    }
 
-    for child in children {
+    for child in children(tree) {
         walk(child, below)?;
     }
     Ok(())
+}
+
+/// The operands of `tree`. A comprehension has none, since Envoy rejects it.
+pub(super) fn children(tree: &IdedExpr) -> Vec<&IdedExpr> {
+    match &tree.expr {
+        Expr::Ident(_) | Expr::Literal(_) | Expr::Comprehension(_) | Expr::Unspecified => Vec::new(),
+        Expr::Select(select) => vec![&select.operand],
+        Expr::List(list) => list.elements.iter().collect(),
+        Expr::Map(map) => map.entries.iter().flat_map(operands).collect(),
+        Expr::Struct(message) => message.entries.iter().flat_map(operands).collect(),
+        Expr::Call(call) => call.target.as_deref().into_iter().chain(&call.args).collect(),
+    }
 }
 
 /// Checks the regular expression of an available function, if it takes one and gets a literal. With an invalid one, Envoy

@@ -99,6 +99,20 @@ impl<'t> Command<'t> {
         Some((command, rest.strip_prefix('%')?))
     }
 
+    /// Adds the CEL expressions that it evaluates.
+    pub(super) fn add_cel_expressions(&self, expressions: &mut Vec<String>) {
+        if matches!(self.name, "CEL" | "TYPED_CEL") {
+            expressions.push(self.parameters.to_owned());
+        } else if self.name == "COALESCE"
+            && let Ok(json) = serde_json::from_str::<Value>(self.parameters)
+            && let Some(Value::Array(operators)) = json.get("operators")
+        {
+            for inner in operators.iter().filter_map(coalesced_command) {
+                inner.add_cel_expressions(expressions);
+            }
+        }
+    }
+
     /// Its colon-separated parameters.
     fn parts(&self) -> impl Iterator<Item = &'t str> {
         self.parameters.split(':')

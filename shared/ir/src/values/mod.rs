@@ -6,6 +6,7 @@
 
 pub mod address_range;
 pub mod cel;
+pub mod cel_attributes;
 pub mod formatter_commands;
 pub mod htpasswd;
 pub mod http_proxy;

@@ -58,7 +58,17 @@ pub fn check_body_format(text: &str) -> Result<(), String> {
     check(text, formatter_commands::check_in_any_format)
 }
 
-fn check(text: &str, check_command: fn(&Command<'_>) -> Result<(), String>) -> Result<(), String> {
+/// The CEL expressions in the format `text`; none if it is malformed.
+pub fn cel_expressions(text: &str) -> Vec<String> {
+    let mut expressions = Vec::new();
+    let read = check(text, |command| {
+        command.add_cel_expressions(&mut expressions);
+        Ok(())
+    });
+    if read.is_ok() { expressions } else { Vec::new() }
+}
+
+fn check(text: &str, mut check_command: impl FnMut(&Command<'_>) -> Result<(), String>) -> Result<(), String> {
     let mut rest = text;
     while let Some((_, after)) = rest.split_once('%') {
         if let Some(after_escape) = after.strip_prefix('%') {

@@ -5,7 +5,7 @@ use gateway_api::envoy_proxy::kubernetes_infra::MergeType;
 use gateway_api::kubernetes::metadata::Object as _;
 use gateway_api::raw_object::RawObject;
 use gateway_findings::catalogue::{
-    EXTENSION_VALUE_OUTDATED, FindingType, PROXY_FIELD_DEPRECATED, PROXY_SETTING_IGNORED,
+    EXTENSION_VALUE_OUTDATED, FindingType, PROXY_FIELD_DEPRECATED, PROXY_SETTING_IGNORED, UNUSABLE_CEL_ATTRIBUTE,
 };
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
@@ -13,6 +13,7 @@ use gateway_translate::fleets::envoy_proxy::{self, INVALID_FIELD};
 use gateway_translate::fleets::fleet::GatewayContext;
 use serde_json::{Value, json};
 
+use super::variables::attributes;
 use crate::facts::{ExplainContext, items_at, manifest_of, value_at};
 
 /// The limits in the CRDs of Envoy Gateway 1.10.
@@ -41,6 +42,9 @@ pub(crate) fn envoy_proxy_problems(context: &ExplainContext<'_>, gateway: &Gatew
     }
     for (path, cause) in outdated_values(&proxy.spec) {
         problems.push(problem(EXTENSION_VALUE_OUTDATED, path, &cause));
+    }
+    for fault in attributes::envoy_proxy_faults(context, &manifest_of(&**proxy)) {
+        problems.push(problem(UNUSABLE_CEL_ATTRIBUTE, fault.path, &fault.cause));
     }
     problems
 }

@@ -16,6 +16,31 @@ use crate::traffic::rule::ServedRule;
 
 pub(super) const FILTER_KIND: &str = "HTTPRouteFilter";
 
+/// A filter as its Route has it.
+pub(super) struct WrittenFilter<'m> {
+    /// Its field path.
+    pub(super) path: String,
+    /// The index of its backendRef; `None` for a filter of the rule itself.
+    pub(super) backend: Option<usize>,
+    pub(super) value: &'m Value,
+}
+
+/// The filters of `rule`, and then those of its backendRefs. `manifest` is that of its Route.
+pub(super) fn written_filters<'m>(rule: &ServedRule<'_>, manifest: &'m Value) -> Vec<WrittenFilter<'m>> {
+    let mut lists = vec![(rule.path("filters"), None)];
+    for index in 0..items_at(manifest, &rule.path("backendRefs")).len() {
+        lists.push((rule.path(&format!("backendRefs[{index}].filters")), Some(index)));
+    }
+    let mut filters = Vec::new();
+    for (list, backend) in lists {
+        for (index, value) in items_at(manifest, &list).iter().enumerate() {
+            let path = format!("{list}[{index}]");
+            filters.push(WrittenFilter { path, backend, value });
+        }
+    }
+    filters
+}
+
 /// A problem for each filter of the rule that Envoy doesn't apply.
 pub(super) fn unused(rule: &ServedRule<'_>) -> Vec<Problem> {
     [hidden_by_response(rule), replaced_credentials(rule)].concat()

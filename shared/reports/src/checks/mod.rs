@@ -13,6 +13,7 @@ mod ports;
 mod protocols;
 mod rate_limit;
 mod redirect;
+mod request_changes;
 mod response_override;
 mod security;
 pub(crate) mod targets;
@@ -54,6 +55,9 @@ pub(crate) fn route_problems(
     for rule in ServedRule::at_parent(context, route, parent) {
         problems.extend(bypass::withheld_hostname::problem(&rule, ir_key));
         problems.extend(variables::literal::rule_problems(&rule));
+        problems.extend(variables::attributes::rule_problems(&rule));
+        problems.extend(request_changes::paths::rule_problems(&rule));
+        problems.extend(request_changes::headers::problems(&rule));
         problems.extend(paths::literal_star(&rule));
         problems.extend(backends::split_cluster_problem(&rule));
         problems.extend(filters::unused(&rule));
@@ -71,6 +75,7 @@ pub(crate) fn policy_problems(
 ) -> Vec<Problem> {
     let mut problems = bypass::forward_auth::policy_problems(context, subject, policy);
     problems.extend(targets::problems(context, subject, policy));
+    problems.extend(variables::attributes::policy_problems(context, subject, policy));
     if policy.id.kind != RawKind::SecurityPolicy {
         problems.extend(http3::not_used(context, subject, policy));
     }
@@ -107,6 +112,7 @@ fn setting_problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
     let mut problems = security::problems(rule, ir_key);
     problems.extend(bypass::recomputed_route::problems(rule, ir_key));
     problems.extend(paths::unmatched_oidc_paths(rule));
+    problems.extend(request_changes::paths::authorizer_problem(rule));
     problems.extend(variables::header_patterns::problems(rule));
     problems.extend(unreachable::problems(rule, ir_key));
     problems.extend(protocols::problems(rule, ir_key));

@@ -9,8 +9,8 @@ use gateway_ir::values::RegularExpression;
 use serde_json::Value;
 
 use super::header_writes::written_headers;
-use crate::checks::filters::{FILTER_KIND, route_filter};
-use crate::facts::{items_at, value_at};
+use crate::checks::filters::{FILTER_KIND, route_filter, written_filters};
+use crate::facts::value_at;
 use crate::traffic::rule::ServedRule;
 
 /// Common nginx variables, each with its command operator. Other names can be literal, as in OData's `/$metadata`.
@@ -97,24 +97,16 @@ pub(crate) fn rule_problems(rule: &ServedRule<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     let manifest = rule.context.shared_route_manifest(rule.route.kind, &rule.route.key);
-    let mut lists = vec![rule.path("filters")];
-    for index in 0..items_at(&manifest, &rule.path("backendRefs")).len() {
-        lists.push(rule.path(&format!("backendRefs[{index}].filters")));
-    }
-
     let route = rule.subject();
     let mut problems = Vec::new();
-    for list in lists {
-        for (index, filter) in items_at(&manifest, &list).iter().enumerate() {
-            let path = format!("{list}[{index}]");
-            problems.extend(path_problems(&route, filter, &path));
-            for field in ["requestHeaderModifier", "responseHeaderModifier"] {
-                problems.extend(header_problems(&route, filter, &path, field));
-            }
-            for mut problem in route_filter_problems(rule, filter) {
-                problem.breaks.push(path.clone());
-                problems.push(problem);
-            }
+    for filter in written_filters(rule, &manifest) {
+        problems.extend(path_problems(&route, filter.value, &filter.path));
+        for field in ["requestHeaderModifier", "responseHeaderModifier"] {
+            problems.extend(header_problems(&route, filter.value, &filter.path, field));
+        }
+        for mut problem in route_filter_problems(rule, filter.value) {
+            problem.breaks.push(filter.path.clone());
+            problems.push(problem);
         }
     }
     problems

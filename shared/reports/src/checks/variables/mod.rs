@@ -1,5 +1,6 @@
 //! Variables in paths and header values that don't expand to what their author expects.
 
+pub(super) mod attributes;
 pub(super) mod client_address;
 pub(super) mod header_patterns;
 mod header_writes;
