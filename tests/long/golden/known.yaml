@@ -1307,7 +1307,13 @@
   differences:
     - '^status (BackendTrafficPolicy/envoy-gateway/policy-for-gateway|SecurityPolicy/app/policy): ancestors\[0\]\.conditions\[0\]\.(reason: want "Accepted", got "Invalid"|status: want "True", got "False")$'
     - '^xdsIR envoy-gateway/gateway-2\.http\[0\]\.routes\[0\]\.directResponse: not wanted, got \{"statusCode": 500\}$'
-    - '^xdsIR (envoy-gateway/gateway-2|infra/gw)\.http\[[01]\]\.routes\[0\]\.(metadata\.policies|security|traffic): missing,'
+    - '^xdsIR envoy-gateway/gateway-2\.http\[0\]\.routes\[0\]\.metadata\.policies: missing, want \[\{"kind": "BackendTrafficPolicy", "name": "policy-for-gateway", "namespace": "envoy-gateway"\}\]$'
+    - '^xdsIR envoy-gateway/gateway-2\.http\[0\]\.routes\[0\]\.traffic: missing, want \{"faultInjection": \{"abort": \{"httpStatus": 14, "percentage": 0\.01\}\}\}$'
+- why: 'compat: a value that fails Envoy''s proto validation'
+  needed_in: corpus
+  cases: ^translate/securitypolicy-ext-auth-on-listenerset-0990$
+  differences:
+    - '^xdsIR infra/gw\.http\[1\]\.routes\[0\]\.security: missing, want \{"extAuth": \{"headersToExtAuth": \["x-b", "authorization"\], "http": \{"authority": "svc-1\.app:80", "destination": \{"metadata": \{"kind": "SecurityPolicy", "name": "policy", "namespace": "app"\}, "name": "securitypolicy/app/policy/extauth/0", "settings": \[\{"addressType": "IP", "endpoints": \[\{"host": "10\.1\.5\.1", "port": 8080\}\], "metadata": \{"kind": "Service", "name": "svc-1", "namespace": "app", "sectionName": "80"\}, "name": "securitypolicy/app/policy/extauth/0/backend/0", "protocol": "HTTP", "weight": 1\}\]\}\}, "name": "securitypolicy/app/policy", "timeout": \["duration", 5\.25\], "traffic": \{"dns": \{"dnsRefreshRate": \["duration", 0\.0\]\}\}\}\}$'
 - why: 'compat: an invalid traffic policy setting that protects nothing'
   needed_in: corpus
   cases: ^translate/backendtrafficpolicy-(load-balancer-on-set-section-0394|rate-limit-on-httproute-0534|telemetry-merged-on-tcproute-0390)$
@@ -1337,7 +1343,7 @@
 
 - why: 'compat: a health check of an `fqdn` endpoint'
   needed_in: corpus
-  cases: ^xds/(health-check-host-hierarchy|jwt-|oidc-|envoyextensionpolicy-ext-proc-|envoyproxy-telemetry-|securitypolicy-)
+  cases: ^xds/(jwt-|oidc-|envoyextensionpolicy-ext-proc-|envoyproxy-telemetry-|securitypolicy-)
   differences:
     - '^clusters \S+\.endpoint\.healthCheckConfig: not wanted, got \{"hostname": "[a-z-]+\.(example|foo|bar)\.com"\}$'
     - '^clusters \S+\.endpoint\.healthCheckConfig\.hostname: not wanted, got "(up|collector)\.example\.com"$'
@@ -1574,9 +1580,9 @@
     - '^status BackendTLSPolicy/default/policy-sds-with-configmap: ancestors\[0\]\.conditions\[0\]\.status: want "False", got "True"$'
     - '^status BackendTLSPolicy/default/policy-sds-with-secret: ancestors\[0\]\.conditions\[0\]\.reason: want "NoValidCACertificate", got "Accepted"$'
     - '^status BackendTLSPolicy/default/policy-sds-with-secret: ancestors\[0\]\.conditions\[0\]\.status: want "False", got "True"$'
-    - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[1\]\.destination: not wanted, got \{"metadata":'
+    - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[1\]\.destination: not wanted, got \{"metadata": \{"kind": "HTTPRoute", "name": "httproute-1", "namespace": "default"\}, "name": "httproute/default/httproute-1/rule/1", "settings": \[\{"addressType": "IP", "endpoints": \[\{"host": "7\.7\.7\.7", "port": 8080\}, \{"host": "10\.244\.0\.12", "port": 8080\}\], "metadata": \{"kind": "Service", "name": "service-2", "namespace": "default", "sectionName": "8080"\}, "name": "httproute/default/httproute-1/rule/1/backend/0", "protocol": "HTTP", "tls": \{"caCertificate": \{"name": "policy-sds-with-configmap/default-ca", "sds": \{"address": "/var/run/secrets/workload-spiffe-uds/socket", "scheme": "unix", "secretName": "ROOTCA"\}\}, "maxVersion": "1\.3", "minVersion": "1\.2", "sni": "example\.com"\}, "weight": 1\}\]\}$'
     - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[1\]\.directResponse: missing, want \{"statusCode": 500\}$'
-    - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[2\]\.destination: not wanted, got \{"metadata":'
+    - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[2\]\.destination: not wanted, got \{"metadata": \{"kind": "HTTPRoute", "name": "httproute-1", "namespace": "default"\}, "name": "httproute/default/httproute-1/rule/2", "settings": \[\{"addressType": "IP", "endpoints": \[\{"host": "7\.7\.7\.7", "port": 8080\}, \{"host": "10\.244\.0\.13", "port": 8080\}\], "metadata": \{"kind": "Service", "name": "service-3", "namespace": "default", "sectionName": "8080"\}, "name": "httproute/default/httproute-1/rule/2/backend/0", "protocol": "HTTP", "tls": \{"caCertificate": \{"name": "policy-sds-with-secret/default-ca", "sds": \{"address": "/var/run/secrets/workload-spiffe-uds/socket", "scheme": "unix", "secretName": "ROOTCA"\}\}, "maxVersion": "1\.3", "minVersion": "1\.2", "sni": "example\.com"\}, "weight": 1\}\]\}$'
     - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[2\]\.directResponse: missing, want \{"statusCode": 500\}$'
 - why: 'compat: an invalid traffic policy setting that protects nothing'
   needed_in: corpus
@@ -1585,31 +1591,36 @@
     - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.directResponse\.statusCode: want 500, got 503$'
     - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.metadata\.policies\[0\]\.name: want "above", got "policy"$'
     - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.traffic\.bandwidthLimit: not wanted, got \{"response": \{"limitKibps": 1024\}\}$'
-    - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.traffic\.http2: missing, want \{"connectionKeepalive":'
-    - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.traffic\.responseOverride: missing, want \{"name": "backendtrafficpolicy/infra/above",'
+    - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.traffic\.http2: missing, want \{"connectionKeepalive": \{"timeout": \["duration", 1\.0\]\}, "initialConnectionWindowSize": 1048576, "initialStreamWindowSize": 65536\}$'
+    - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.traffic\.responseOverride: missing, want \{"name": "backendtrafficpolicy/infra/above", "rules": \[\{"match": \{"responseHeaders": \[\{"exact": "x", "name": "X-C"\}\]\}, "name": "backendtrafficpolicy/infra/above/responseoverride/rule/0", "redirect": \{"scheme": "http", "statusCode": 302\}, "source": "Local"\}\]\}$'
 - why: 'compat: an invalid traffic policy setting that protects nothing'
   needed_in: corpus
   cases: ^translate/backendtrafficpolicy-load-balancer-merged-on-httproute-0491$
   differences:
+    - '^status BackendTrafficPolicy/app/policy: ancestors\[0\]\.conditions\[0\]\.reason: want "Invalid", got "Merged"$'
+    - '^status BackendTrafficPolicy/app/policy: ancestors\[0\]\.conditions\[0\]\.status: want "False", got "True"$'
+    - '^status BackendTrafficPolicy/app/policy: ancestors\[0\]\.conditions\[0\]\.type: want "Accepted", got "Merged"$'
+    - '^status BackendTrafficPolicy/infra/above: ancestors\[0\]\.conditions\[1\]\.reason: want "Overridden", got "Merged"$'
+    - '^status BackendTrafficPolicy/infra/above: ancestors\[0\]\.conditions\[1\]\.type: want "Overridden", got "Merged"$'
     - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.directResponse: missing, want \{"statusCode": 500\}$'
-    - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.metadata\.policies: not wanted, got \[\{"kind": "BackendTrafficPolicy",'
+    - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.metadata\.policies: not wanted, got \[\{"kind": "BackendTrafficPolicy", "name": "policy", "namespace": "app"\}\]$'
     - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.removeResponseHeaders: not wanted, got \["endpoint-load-metrics", "endpoint-load-metrics-bin"\]$'
-    - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.traffic: not wanted, got \{"compression":'
+    - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.traffic: not wanted, got \{"compression": \[\{"chooseFirst": true, "type": "Zstd"\}\], "http2": \{"maxConcurrentStreams": 1\}, "loadBalancer": \{"backendUtilization": \{"errorUtilizationPenaltyPercent": 150, "metricNamesForComputingUtilization": \["named_metrics\.foo", "application_utilization"\], "outOfBand": \{"authority": "b\.example\.com", "reportingPeriod": \["duration", 60\.0\]\}\}, "endpointOverride": \{"extractFrom": \[\{"header": "X-C"\}\]\}\}, "proxyProtocol": \{"version": "V1"\}, "tcpKeepalive": \{"idleTime": 10, "probes": 127\}\}$'
     - '^xdsIR infra/gw\.http\[0\]\.routes\[1\]\.directResponse: missing, want \{"statusCode": 500\}$'
-    - '^xdsIR infra/gw\.http\[0\]\.routes\[1\]\.metadata\.policies: not wanted, got \[\{"kind": "BackendTrafficPolicy",'
+    - '^xdsIR infra/gw\.http\[0\]\.routes\[1\]\.metadata\.policies: not wanted, got \[\{"kind": "BackendTrafficPolicy", "name": "policy", "namespace": "app"\}\]$'
     - '^xdsIR infra/gw\.http\[0\]\.routes\[1\]\.removeResponseHeaders: not wanted, got \["endpoint-load-metrics", "endpoint-load-metrics-bin"\]$'
-    - '^xdsIR infra/gw\.http\[0\]\.routes\[1\]\.traffic: not wanted, got \{"compression":'
+    - '^xdsIR infra/gw\.http\[0\]\.routes\[1\]\.traffic: not wanted, got \{"compression": \[\{"chooseFirst": true, "type": "Zstd"\}\], "http2": \{"maxConcurrentStreams": 1\}, "loadBalancer": \{"backendUtilization": \{"errorUtilizationPenaltyPercent": 150, "metricNamesForComputingUtilization": \["named_metrics\.foo", "application_utilization"\], "outOfBand": \{"authority": "b\.example\.com", "reportingPeriod": \["duration", 60\.0\]\}\}, "endpointOverride": \{"extractFrom": \[\{"header": "X-C"\}\]\}\}, "proxyProtocol": \{"version": "V1"\}, "tcpKeepalive": \{"idleTime": 10, "probes": 127\}\}$'
 - why: 'compat: an invalid traffic policy setting that protects nothing'
   needed_in: corpus
   cases: ^translate/clienttrafficpolicy-http-2-below-gateway-on-section-0215$
   differences:
-    - '^xdsIR infra/gw\.http\[1\]\.http2: not wanted, got \{"connectionKeepalive":'
+    - '^xdsIR infra/gw\.http\[1\]\.http2: not wanted, got \{"connectionKeepalive": \{"intervalJitter": 1, "timeout": \["duration", 0\.5\]\}\}$'
     - '^xdsIR infra/gw\.http\[1\]\.routes\[0\]\.directResponse\.statusCode: want 500, got 503$'
 - why: 'compat: an invalid traffic policy setting that protects nothing'
   needed_in: corpus
   cases: ^translate/clienttrafficpolicy-http-2-rivals-on-gateway-0109$
   differences:
-    - '^xdsIR infra/gw\.http\[0\]\.http2: not wanted, got \{"connectionKeepalive":'
+    - '^xdsIR infra/gw\.http\[0\]\.http2: not wanted, got \{"connectionKeepalive": \{"intervalJitter": 10, "timeout": \["duration", 90\.0\]\}, "maxConcurrentStreams": 5\}$'
 - why: 'compat: a Route that is not accepted and has an invalid rule'
   needed_in: corpus
   cases: ^translate/grpcroute-rules-alone-0037$
@@ -1638,5 +1649,5 @@
   needed_in: corpus
   cases: ^translate/securitypolicy-jwt-with-clienttrafficpolicy-on-section-0982$
   differences:
-    - '^xdsIR infra/gw\.http\[0\]\.http2: not wanted, got \{"initialConnectionWindowSize":'
+    - '^xdsIR infra/gw\.http\[0\]\.http2: not wanted, got \{"initialConnectionWindowSize": 1048576, "maxConcurrentStreams": 10\}$'
     - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.directResponse: missing, want \{"statusCode": 500\}$'
