@@ -762,13 +762,18 @@ fn shared_clusters(fleet: &Fleet, assembly: &Assembly, xds: &ir::xds::Xds) -> Ve
     served
 }
 
-/// The destinations of all HTTP, TCP and UDP routes.
+/// The destinations of all HTTP, TCP and UDP routes, and of their mirrors.
 fn destinations(xds: &ir::xds::Xds) -> impl Iterator<Item = &Arc<RouteDestination>> {
     let http = xds
         .http
         .iter()
         .flat_map(|listener| listener.routes.iter())
-        .filter_map(|route| route.destination.as_ref());
+        .flat_map(|route| {
+            route
+                .destination
+                .iter()
+                .chain(route.mirrors.iter().map(|mirror| &mirror.destination))
+        });
     let tcp = xds
         .tcp
         .iter()

@@ -45,7 +45,7 @@ pub(crate) fn check(case: &MistakeCase) -> Result<(), String> {
         return Err(format!("offline, explain ends with {exit:?}, and expected is {ends:?}"));
     }
     with_file_args(&case.broken, |files, stdin| {
-        views::ensure_analyzed(&views::agreed(case, files, stdin)?, files, stdin)
+        views::ensure_analyzed(case, &views::agreed(case, files, stdin)?, files, stdin)
     })?;
     ensure_healthy(case, &repaired(case)?).map_err(|why| format!("after the fix, {why}"))
 }

@@ -61,7 +61,12 @@ pub(crate) fn agreed(case: &MistakeCase, source: &[&str], stdin: &str) -> Result
 }
 
 /// An error unless `analyze` of the files has the problem of `diagnosis`, or refuses their syntax before it.
-pub(crate) fn ensure_analyzed((state, code): &Diagnosis, files: &[&str], stdin: &str) -> Result<(), String> {
+pub(crate) fn ensure_analyzed(
+    case: &MistakeCase,
+    (state, code): &Diagnosis,
+    files: &[&str],
+    stdin: &str,
+) -> Result<(), String> {
     let preview: Preview = output(&["analyze"], files, stdin)?;
     let findings: Vec<_> = preview
         .findings
@@ -70,9 +75,7 @@ pub(crate) fn ensure_analyzed((state, code): &Diagnosis, files: &[&str], stdin: 
         .collect();
     let severity = match state {
         ObjectState::Broken => Severity::Error,
-        // A Route that serves without an invalid setting has a warning. `analyze` reports the policy's error.
-        ObjectState::Warning if code.as_deref() == Some("EGX-2211") => Severity::Error,
-        ObjectState::Warning => Severity::Warning,
+        ObjectState::Warning => case.head.answer.analyze.unwrap_or(Severity::Warning),
         _ => return Ok(()),
     };
     let code = code.as_deref().unwrap_or_default();

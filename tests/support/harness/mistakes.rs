@@ -90,6 +90,8 @@ pub struct ExpectedDiagnosis {
     /// The same with a running agent, which serves an object that can't be read as it was before; or the finding there, a
     /// warning that the last edit isn't used.
     live: Option<String>,
+    /// The severity that `analyze` reports, if that is another.
+    pub analyze: Option<Severity>,
     /// The object to change.
     pub object: String,
     /// Its field.

@@ -53,6 +53,9 @@ fn of_fleet(xds: &Xds) -> SharedClusters {
     for listener in &xds.http {
         for route in listener.routes.iter() {
             add_route(&mut clusters, route.destination.as_deref());
+            for mirror in &route.mirrors {
+                add_route(&mut clusters, Some(&mirror.destination));
+            }
         }
     }
     for route in xds.tcp.iter().flat_map(|listener| &listener.routes) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use gateway_ir::route::http::HttpRoute as IrRoute;
 
 use crate::decision::RulePolicies;
-use crate::routes::rules::{RuleRoutes, direct_response};
+use crate::routes::rules::{RuleRoutes, direct_response, shared_clusters};
 
 /// The effect of policies on a route's rules at one listener.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +35,9 @@ impl ListenerRulePolicies<'_> {
             && !self.apart.contains(&index)
         {
             route.destination = Some(Arc::clone(&shared.destination));
+            for mirror in &mut route.mirrors {
+                shared_clusters::use_for_mirror(&shared.clusters, mirror);
+            }
         }
         if let Some(policies) = self.counting.get(index) {
             for policy in policies {

@@ -263,9 +263,12 @@ fn add_clusters(
         add_destination(source, destination, context, resources, errors);
     }
     for mirror in &source.mirrors {
+        if !needs_own_cluster(&mirror.destination) {
+            continue;
+        }
         let without_active_check;
         let mut cluster = destination_cluster(source, &mirror.destination, context);
-        // A mirror has no settings of its own in the IR. Translation reports the check that it lacks.
+        // This cluster has the settings of its rule. Translation reports the check that it lacks.
         if let Some(checks) = cluster.traffic.health_check
             && checks.active.as_ref().is_some_and(|check| check.grpc.is_some())
             && !cluster.use_client_protocol

@@ -4,6 +4,7 @@ answer:
   layer: IR
   code: EGX-2211
   severity: warning
+  analyze: error
   object: BackendTrafficPolicy shop/sticky
   field: spec.loadBalancer.consistentHash.tableSize
 ---

@@ -3,6 +3,8 @@ edit: {right: "{name: cart, port: 80}}}]", wrong: "{name: cart-next, port: 80}}}
 answer:
   layer: IR
   code: EGX-2201
+  severity: warning
+  analyze: error
   object: HTTPRoute shop/checkout
   field: spec.rules[0].filters[0].requestMirror.backendRef.name
   says: "served, but not mirrored"

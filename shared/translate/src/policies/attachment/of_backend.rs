@@ -183,7 +183,9 @@ fn used_backends(listener: &ListenerDecision) -> impl Iterator<Item = UsedBacken
 fn own_settings(listener: &ListenerDecision) -> impl Iterator<Item = &DestinationSetting> {
     let (routes, layer4_destination) = served_routes(listener);
     let destinations = routes.iter().filter_map(|route| route.destination.as_ref());
+    let mirrors = routes.iter().flat_map(|route| &route.mirrors);
     destinations
+        .chain(mirrors.map(|mirror| &mirror.destination))
         .chain(layer4_destination)
         .flat_map(|destination| &destination.settings)
 }

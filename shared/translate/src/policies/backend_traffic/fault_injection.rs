@@ -31,9 +31,11 @@ fn injected_delay(spec: &DelaySpec, faults: &mut FaultCollector) -> FaultInjecti
         faults.push(SettingFault::leaving_out(candidates, path, "must be longer than 0s"));
     }
     if is_out_of_range(percentage) {
-        // Without a percentage, Envoy would delay every request.
+        // Without a percentage, Envoy delays every request, which a negative one didn't ask for.
         let path = delay.clone().child("percentage");
-        faults.push(SettingFault::leaving_out(vec![delay], path, PERCENT_RANGE));
+        let is_negative = percentage.is_some_and(|percentage| percentage < 0.0);
+        let setting = if is_negative { delay } else { path.clone() };
+        faults.push(SettingFault::leaving_out(vec![setting], path, PERCENT_RANGE));
     }
     FaultInjectionDelay {
         fixed_delay,

@@ -221,6 +221,13 @@ fn translate_rule<M: RequestMatch>(
                 metadata: Some(metadata),
             });
             routes.shared = shared_clusters::shared(scope, &destination, &backends.clusters);
+            for cluster in shared_clusters::of_mirrors(scope, &filters.mirrors) {
+                let shared = routes.shared.get_or_insert_with(|| SharedDestination {
+                    destination: Arc::clone(&destination),
+                    clusters: Vec::new(),
+                });
+                shared.clusters.push(cluster);
+            }
             routes.forward_to(&destination);
         }
     }

@@ -11,6 +11,7 @@ use gateway_api::kubernetes::service_import::ServiceImport;
 use gateway_api::raw_object::RawKind;
 use gateway_ir::destination::{BackendCluster, BackendClusterRef, DestinationSetting, RouteDestination};
 use gateway_ir::route::http::HttpRoute;
+use gateway_ir::route::mirror::MirrorPolicy;
 use gateway_ir::stat_name::without_dots;
 use serde_json::Value;
 
@@ -155,6 +156,56 @@ pub fn shared(
         destination: Arc::new(rewritten),
         clusters,
     })
+}
+
+/// For each mirror whose backend has a policy: a cluster with the settings that the backend's shared cluster has. It is
+/// named after the mirror's setting, and is no other's, so that copies use up no limit of real requests.
+pub(super) fn of_mirrors(scope: &RouteScope<'_, '_>, mirrors: &[MirrorPolicy]) -> Vec<Arc<BackendCluster>> {
+    let mut clusters = Vec::new();
+    for setting in mirrors.iter().flat_map(|mirror| &mirror.destination.settings) {
+        let Some(backend) = setting.metadata.as_deref() else {
+            continue;
+        };
+        let target = BackendTarget {
+            group: None,
+            kind: Some(&backend.kind),
+            name: &backend.name,
+            namespace: Some(&backend.namespace),
+            port: None,
+            weight: None,
+            filters: &[],
+        };
+        if name(scope, &target, setting).is_none() {
+            continue;
+        }
+        let cluster = shared_cluster(scope, &setting.name, setting);
+        if cluster.traffic.is_some() {
+            clusters.push(Arc::new(BackendCluster {
+                stat_name: None,
+                ..cluster
+            }));
+        }
+    }
+    clusters
+}
+
+/// Sends `mirror` to its cluster from [`of_mirrors`], if that is among `clusters`.
+pub(in crate::routes) fn use_for_mirror(clusters: &[Arc<BackendCluster>], mirror: &mut MirrorPolicy) {
+    let Some(setting) = mirror.destination.settings.first() else {
+        return;
+    };
+    if let Some(cluster) = clusters.iter().find(|cluster| cluster.name == setting.name) {
+        let reference = BackendClusterRef {
+            name: Arc::clone(&cluster.name),
+            http3: uses_http3(cluster),
+            weight: setting.weight,
+        };
+        mirror.destination = Arc::new(RouteDestination {
+            name: Arc::clone(&cluster.name),
+            backend_cluster_refs: vec![reference],
+            ..RouteDestination::default()
+        });
+    }
 }
 
 /// The shared cluster `name` for a backend, with the policy on that backend applied.

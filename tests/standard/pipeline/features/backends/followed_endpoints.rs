@@ -95,6 +95,18 @@ fn with_rule(rule: &str) -> Vec<String> {
     vec![GATEWAY.to_owned(), route(rule)]
 }
 
+/// A rule with the filter `mirror`, whose backend `cart` has a policy.
+fn with_policy_on_mirror(mirror: &str) -> Vec<String> {
+    let mut documents = with_proxy("mergeBackends: {}");
+    documents.retain(|document| *document != route(TO_CART));
+    documents.push(route(&format!(
+        "backendRefs: [{{name: stock, port: 80}}], filters: [{mirror}]"
+    )));
+    let spec = "targetRefs: [{group: '', kind: Service, name: cart}], mergeType: JSONMerge, tcpKeepalive: {}";
+    documents.push(object("BackendTrafficPolicy", "shop", spec));
+    documents
+}
+
 fn with_layer4_route(protocol: &str) -> Vec<String> {
     let route = route(TO_CART)
         .replace("kind: HTTPRoute", &format!("kind: {protocol}Route"))
@@ -149,6 +161,7 @@ fn cluster_kinds() -> Vec<Vec<String>> {
         ),
         with_policy("SecurityPolicy", &format!("extAuth: {{grpc: {{{TO_CART}}}}}")),
         with_proxy("mergeBackends: {}"),
+        with_policy_on_mirror(mirror),
         // With any bootstrap of the user's, proxies get the metadata.
         with_proxy("bootstrap: {type: Merge, value: 'stats_flush_interval: 7s'}"),
     ]

@@ -172,7 +172,9 @@ fn a_rule_with_a_filter_or_backend_that_cannot_be_used_returns_500() {
         let status = pipeline.status("HTTPRoute", &format!("shop/r{index}")).to_string();
         assert!(status.contains(message), "{message}: {status}");
         let expected = match *message {
-            "no single hostname" => "{directResponse: null, route: {requestMirrorPolicies: null}}",
+            "no single hostname" | "`requestMirror` of an HTTPRouteFilter" => {
+                "{directResponse: null, route: {requestMirrorPolicies: null}}"
+            }
             _ => "{directResponse: {status: 500}, route: null}",
         };
         proxy.expect_route(&format!("r{index}"), expected);

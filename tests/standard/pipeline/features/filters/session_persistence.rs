@@ -63,3 +63,17 @@ fn empty_session_name_closes_only_its_rule() {
         "{problems}"
     );
 }
+
+#[test]
+fn invalid_cookie_path_is_reported_and_the_session_keeps_its_name() {
+    let session = "{cookie: {name: cart-session, path: '/; Domain=example.com'}}";
+    let rules = format!("  rules: [{{sessionPersistence: {session}, backendRefs: [{{name: cart, port: 80}}]}}]");
+    let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
+    let translated = translated(&file(&[GATEWAY, &cart, &http_route("checkout", &rules)]));
+    let problems = translated.problems("HTTPRoute", "checkout");
+    let start = "PartiallyInvalid=True UnsupportedValue: spec.rules[0].sessionPersistence.cookie.path: ";
+    assert!(problems.starts_with(start), "{problems}");
+    assert_eq!(translated.responses(), [None]);
+    let routes = serde_json::json!(translated.xds("routes")).to_string();
+    assert!(routes.contains(r#"{"name":"cart-session","path":"/""#), "{routes}");
+}

@@ -86,6 +86,10 @@ const BACKEND_MISTAKES: &[(&str, &str)] = &[
         "faultInjection: {<delay: {fixedDelay: 1s, percentage: -1},> abort: {httpStatus: 403}}",
     ),
     (
+        "faultInjection.delay.percentage",
+        "faultInjection: {delay: {<percentage: 101,> fixedDelay: 1s}}",
+    ),
+    (
         "healthCheck.active.timeout",
         "healthCheck: {active: {<timeout: 0s,> type: TCP, tcp: {}}}",
     ),
