@@ -514,11 +514,11 @@
   differences:
     - '^(listeners|routes) \S+\.sessionState\.typedConfig\.cookie\.path: not wanted, got "/"$'
 - why: 'compat: a partial response (206)'
-  cases: ^xds/(compressor|backendtrafficpolicy-.*-(0075|0289|0316|0389|0680|0691)|mergebackends-with-policy-on-gateway-0037)$
+  cases: ^xds/(compression|compressor|backendtrafficpolicy-.*-(0075|0289|0316|0389|0680|0691)|mergebackends-with-policy-on-gateway-0037)$
   differences:
     - '^listeners \S+\.compressor\.\S+\.typedConfig\.responseDirectionConfig(: not wanted, got \{"uncompressibleResponseCodes": \[206\]\}|\.uncompressibleResponseCodes: not wanted, got \[206\])$'
 - why: 'compat: the headers of a response that `responseOverride` replaces'
-  cases: ^xds/(custom-response|backendtrafficpolicy-.*-(0039|0048|0075|0107|0139|0143|0250|0504|0668)|securitypolicy-.*-0833)$
+  cases: ^xds/(custom-response(-source)?|backendtrafficpolicy-.*-(0039|0048|0075|0107|0139|0143|0250|0504|0668)|securitypolicy-.*-0833)$
   differences:
     - '^routes \S+\.typedPerFilterConfig\.envoy\.filters\.http\.custom_response/kept_headers: not wanted, got \{"@type": "\S+\.FilterConfig", "config": \{\}\}$'
     - '^listeners \S+\.httpFilters\[envoy\.filters\.http\.custom_response/kept_headers\]: not wanted before envoy\.filters\.http\.(?!custom_response)\S+, got \{"disabled": true, "name": "\S+", "typedConfig": \{"@type": "\S+\.header_to_metadata\.v3\.Config", "responseRules":'
@@ -1514,7 +1514,7 @@
     - '^xdsIR envoy-gateway/gateway-1\.http: not wanted, got \[\{"address": "0\.0\.0\.0", "externalPort": 80,'
     - '^infraIR envoy-gateway/gateway-1\.proxy\.listeners: not wanted, got \[\{"name": "envoy-gateway/gateway-1/http",'
 - why: 'compat: `attachedRoutes`'
-  cases: ^translate/(ext-httproute-with-unsupported-extension-filter|httproute-with-header-filter-empty-header-values|httproute-with-header-filter-no-valid-headers|httproute-with-invalid-regex|httproute-with-redirect-filter-invalid-filter-type|httproute-with-response-header-filter-empty-headers|httproute-with-response-header-filter-invalid-header-values|httproute-with-urlrewrite-filter-invalid-hostname|httproute-with-urlrewrite-filter-invalid-path-type|httproute-with-urlrewrite-filter-missing-path)$
+  cases: ^translate/(httproute-with-(header-filter-(empty-headers|invalid-header-values)|redirect-filter-invalid-(scheme|status)|response-header-filter-(empty-header-values|no-valid-headers)|urlrewrite-filter-invalid-multiple-filters)|ext-httproute-with-unsupported-extension-filter|httproute-with-header-filter-empty-header-values|httproute-with-header-filter-no-valid-headers|httproute-with-invalid-regex|httproute-with-redirect-filter-invalid-filter-type|httproute-with-response-header-filter-empty-headers|httproute-with-response-header-filter-invalid-header-values|httproute-with-urlrewrite-filter-invalid-hostname|httproute-with-urlrewrite-filter-invalid-path-type|httproute-with-urlrewrite-filter-missing-path)$
   differences:
     - '^status Gateway/envoy-gateway/gateway-1: listeners\[0\]\.attachedRoutes: want 1, got 0$'
 - why: 'compat: `attachedRoutes`'
@@ -1526,7 +1526,7 @@
   differences:
     - '^status Gateway/envoy-gateway/gateway-1: listeners\[0\]\.attachedRoutes: want 2, got 1$'
 - why: 'compat: `attachedRoutes`'
-  cases: ^translate/(httproute-with-header-filter-invalid-headers)$
+  cases: ^translate/httproute-with-(response-)?header-filter-invalid-headers$
   differences:
     - '^status Gateway/envoy-gateway/gateway-1: listeners\[0\]\.attachedRoutes: want 3, got 0$'
 - why: 'compat: `attachedRoutes`'
@@ -1563,7 +1563,7 @@
   differences:
     - '^xdsIR envoy-gateway/gateway-1\.http\[1\]\.http2: not wanted, got \{"maxConcurrentStreams": 200\}$'
 - why: 'compat: a header in both `set` and `add`'
-  cases: ^translate/httproute-with-response-header-filter-duplicate-adds$
+  cases: ^translate/httproute-with-response-header-filter-(duplicate-)?adds$
   differences:
     - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.addResponseHeaders: 5 items wanted, got 8$'
     - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.addResponseHeaders\[0\]\.append: missing, want true$'
@@ -1651,3 +1651,35 @@
   differences:
     - '^xdsIR infra/gw\.http\[0\]\.http2: not wanted, got \{"initialConnectionWindowSize": 1048576, "maxConcurrentStreams": 10\}$'
     - '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.directResponse: missing, want \{"statusCode": 500\}$'
+- why: 'compat: a header in both `set` and `add`'
+  needed_in: source
+  cases: ^translate/httproute-with-header-filter-duplicate-adds$
+  differences:
+    - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.addRequestHeaders: 5 items wanted, got 8$'
+    - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.addRequestHeaders\[0\]\.append: missing, want true$'
+    - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.addRequestHeaders\[0\]\.name: want "Set-Header-1", got "set-header-1"$'
+    - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.addRequestHeaders\[1\]\.name: want "set-header-2", got "Set-Header-1"$'
+    - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.addRequestHeaders\[2\]\.append: missing, want true$'
+    - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.addRequestHeaders\[2\]\.name: want "set-header-3", got "set-header-2"$'
+    - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.addRequestHeaders\[3\]\.name: want "set-header-5", got "set-header-2"$'
+    - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.addRequestHeaders\[4\]\.name: want "set-header-4", got "set-header-3"$'
+- why: 'compat: a backend port with another transport protocol'
+  needed_in: source
+  cases: ^translate/gateway-with-listener-with-udproute-with-mismatch-port-protocol$
+  differences:
+    - '^status UDPRoute/default/udproute-1: parents\[0\]\.conditions\[1\]\.reason: want "PortNotFound", got "UnsupportedProtocol"$'
+- why: 'compat: an invalid mirror'
+  needed_in: source
+  cases: ^translate/httproute-with-mirror-filter-service-not-found$
+  differences:
+    - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.destination: not wanted, got \{"metadata": \{"kind": "HTTPRoute", "name": "httproute-1", "namespace": "default"\}, "name": "httproute/default/httproute-1/rule/0", "settings": \[\{"addressType": "IP", "endpoints": \[\{"host": "7\.7\.7\.7", "port": 8080\}\], "metadata": \{"kind": "Service", "name": "service-1", "namespace": "default", "sectionName": "8080"\}, "name": "httproute/default/httproute-1/rule/0/backend/0", "protocol": "HTTP", "weight": 1\}\]\}$'
+    - '^xdsIR envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.directResponse: missing, want \{"statusCode": 500\}$'
+- why: 'compat: `certificateRefs` in mode `Passthrough`'
+  needed_in: source
+  cases: ^translate/tlsroute-with-listener-both-passthrough-and-cert-data$
+  differences:
+    - '^status Gateway/envoy-gateway/gateway-1: listener tls: not wanted, got Accepted=True$'
+    - '^status Gateway/envoy-gateway/gateway-1: listeners\[0\]\.conditions\[0\]\.reason: want "Invalid", got "Programmed"$'
+    - '^status Gateway/envoy-gateway/gateway-1: listeners\[0\]\.conditions\[0\]\.status: want "False", got "True"$'
+    - '^xdsIR envoy-gateway/gateway-1\.tcp: not wanted, got \[\{"address": "0\.0\.0\.0", "externalPort": 90, "metadata": \{"kind": "Gateway", "name": "gateway-1", "namespace": "envoy-gateway", "sectionName": "tls"\}, "name": "envoy-gateway/gateway-1/tls", "port": 10090, "routes": \[\{"destination": \{"metadata": \{"kind": "TLSRoute", "name": "tlsroute-1", "namespace": "default"\}, "name": "tlsroute/default/tlsroute-1/rule/-1", "settings": \[\{"addressType": "IP", "endpoints": \[\{"host": "7\.7\.7\.7", "port": 8080\}\], "metadata": \{"kind": "Service", "name": "service-1", "namespace": "default", "sectionName": "8080"\}, "name": "tlsroute/default/tlsroute-1/rule/-1/backend/0", "protocol": "TCP", "weight": 1\}\]\}, "metadata": \{"kind": "TLSRoute", "name": "tlsroute-1", "namespace": "default"\}, "name": "tlsroute/default/tlsroute-1", "tls": \{"inspector": \{"snis": \["foo\.com"\]\}\}\}\]\}\]$'
+    - '^infraIR envoy-gateway/gateway-1\.proxy\.listeners: not wanted, got \[\{"name": "envoy-gateway/gateway-1/tls", "ports": \[\{"containerPort": 10090, "name": "tls-90", "protocol": "TLS", "servicePort": 90\}\]\}\]$'
