@@ -483,13 +483,28 @@
   differences:
     - '^routes \S+\.typedPerFilterConfig\.envoy\.filters\.http\.ext_authz/\S+/recompute: not wanted, got \{"@type": "\S+\.FilterConfig", "config": \{\}\}$'
     - '^listeners \S+\.httpFilters\[envoy\.filters\.http\.ext_authz/\S+/recompute\]: not wanted before envoy\.filters\.http\.(ext_authz/\S+-http-route-1|oauth2|router), got \{"disabled": true, "name": "\S+", "typedConfig": \{"@type": "\S+\.set_filter_state\.v3\.Config", "clearRouteCache": true\}\}$'
+- why: 'compat: `Content-Length`, `Transfer-Encoding` or `Upgrade`'
+  cases: ^xds/
+  differences:
+    - '^listeners \S+\.httpFilters\[envoy\.filters\.http\.body_length\]: not wanted before envoy\.filters\.http\.router, got \{"disabled": true, "name": "\S+", "typedConfig": \{"@type": "\S+\.Lua", .*"statPrefix": "body_length"\}\}$'
+    - '^routes \S+\.typedPerFilterConfig\.envoy\.filters\.http\.body_length: not wanted, got \{"@type": "\S+\.FilterConfig", "config": \{\}\}$'
+    - '^listeners \S+\.httpFilters\[envoy\.filters\.http\.ext_authz/\S+\]\.typedConfig\.decoderHeaderMutationRules: not wanted, got \{"allowAllRouting": true, "allowEnvoy": true, "disallowExpression": \{"regex": "content-length\|transfer-encoding\|upgrade"\}\}$'
+- why: 'compat: a control header in `headersToBackend`'
+  cases: ^xds/
+  differences:
+    - '^clusters securitypolicy/\S+\.typedExtensionProtocolOptions: not wanted, got \{"\S+": \{"@type": "\S+\.HttpProtocolOptions", "explicitHttpConfig": \{"httpProtocolOptions": \{\}\}, "httpFilters": \[\{"name": "envoy\.filters\.http\.connection_headers", .*"statPrefix": "connection_headers"\}\}, \{"name": "\S+\.UpstreamCodec", "typedConfig": \{"@type": "\S+"\}\}\]\}\}$'
+- why: 'compat: a control header in `headersToBackend`'
+  needed_in: corpus
+  cases: ^xds/
+  differences:
+    - '^clusters securitypolicy/\S+\.httpFilters: not wanted, got \[\{"name": "envoy\.filters\.http\.connection_headers", .*"statPrefix": "connection_headers"\}\}, \{"name": "\S+\.UpstreamCodec", "typedConfig": \{"@type": "\S+"\}\}\]$'
 # These only add the filters of the guard, in the cases that have `recomputeRoute` or an extension.
 - why: 'compat: a request that a filter moves to another rule'
   cases: ^xds/
   differences:
     - '^listeners \S+\.httpFilters\[envoy\.filters\.http\.recomputed_route\.record(/\w+)?\]: not wanted before envoy\.filters\.http\.(ext_authz|api_key_auth|oauth2|jwt_authn|lua|ext_proc|wasm|dynamic_modules)\S*, got \{("disabled": true, )?"name": "\S+", "typedConfig": \{"@type": "\S+\.set_filter_state\.v3\.Config"\}\}$'
     - '^listeners \S+\.httpFilters\[envoy\.filters\.http\.recomputed_route\]: not wanted before envoy\.filters\.http\.router, got \{"disabled": true, "name": "\S+", "typedConfig": \{"@type": "\S+\.RBAC", "rulesStatPrefix": "recomputed_route"\}\}$'
-    - '^routes \S+\.typedPerFilterConfig\.envoy\.filters\.http\.recomputed_route\.record(/\w+)?: not wanted, got \{"@type": "\S+\.set_filter_state\.v3\.Config", "onRequestHeaders": \[\{"factoryKey": "envoy\.string", "formatString": \{"textFormatSource": \{"inlineString": "(fingerprint:\w+ ?)+"\}\}, "objectKey": "\S+"\}\]\}$'
+    - '^routes \S+\.typedPerFilterConfig\.envoy\.filters\.http\.recomputed_route\.record(/\w+)?: not wanted, got \{"@type": "\S+\.set_filter_state\.v3\.Config", "onRequestHeaders": \[\{"factoryKey": "envoy\.string", "formatString": \{"textFormatSource": \{"inlineString": "(fingerprint:\w+ ?)+"\}\}, "objectKey": "\S+"\}(, \{"factoryKey": "envoy\.string", "formatString": \{"textFormatSource": \{"inlineString": "%REQ\(content-length\)% %REQ\(upgrade\)%"\}\}, "objectKey": "envoy\.filters\.http\.body_length"\})?\]\}$'
     - '^routes \S+\.typedPerFilterConfig\.envoy\.filters\.http\.recomputed_route: not wanted, got \{"@type": "\S+\.RBACPerRoute", "rbac": \{"rules": \{"action": "DENY", "policies": \{("recomputed_route_skipped_\w+": \{"permissions": \[\{"any": true\}\], "principals": \[(\{"notId": \{"filterState": \{"key": "\S+", "stringMatch": \{"contains": "fingerprint:\w+"\}\}\}\}(, )?)+\]\}(, )?)+\}\}, "rulesStatPrefix": "recomputed_route"\}\}$'
 - why: 'compat: mode `RequireAny` without a CA, or with hashes'
   needed_in: corpus

@@ -30,6 +30,7 @@ from gateway_testing.client import PATIENCE, Client
 from gateway_testing.data import Json
 from gateway_testing.mocks.certificates import Identity, issue
 from gateway_testing.mocks.servers import Servers
+from gateway_testing.net import server
 
 T = TypeVar("T")
 Manifest = str | Json
@@ -196,11 +197,18 @@ class TrafficTest(unittest.TestCase):
         cls.addClassCleanup(lambda: cls.wait(stack.aclose()))
         cls.servers = Servers(cls.folder, tuple(BACKEND_PORTS))
         cls.wait(stack.enter_async_context(cls.servers.running(cls.folder, min(BACKEND_PORTS.values()))))
+        for port, serve in cls.own_mocks().items():
+            stack.callback(cls.wait(server.start(port, serve)).close)
         revision = cls._write(cls.objects)
         binary, envoy = _binary("gateway-agent"), Path(os.environ["ENVOY_BINARY"]).resolve()
         running = agent.running(binary, envoy, cls.folder, agent.Profile.COMPATIBLE, cls.runtime_flags)
         cls.api = cls.wait(stack.enter_async_context(running))
         cls._until_served(revision)
+
+    @classmethod
+    def own_mocks(cls) -> dict[int, server.Serve]:
+        """Further servers by port, which start before the agent."""
+        return {}
 
     @classmethod
     def wait(cls, coroutine: Coroutine[Any, Any, T]) -> T:

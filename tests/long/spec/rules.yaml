@@ -1,4 +1,4 @@
-# Each MUST and SHOULD of Gateway API 1.7 that addresses an implementation, in our own words. See README.md.
+# Each MUST and SHOULD of Gateway API 1.7.1 that addresses an implementation, in our own words. See README.md.
 
 - source: GatewayClass
   level: MUST
@@ -795,13 +795,12 @@
   not_applicable: The CRD requires the settings of the chosen protocol.
 - source: HTTPExternalAuthFilter.forwardBody
   level: MUST
-  rule: A body above maxSize gets a 4xx status.
+  rule: A body above maxSize gets 413.
   tests: [test_authorizer_gets_body_up_to_max_size_and_larger_one_is_rejected]
 - source: ForwardBodyConfig.maxSize
   level: MUST
-  rule: A body above maxSize is cut to that size for the service.
+  rule: A body above maxSize gets 413, and doesn't pass the filter.
   tests: [test_authorizer_gets_body_up_to_max_size_and_larger_one_is_rejected]
-  differs: The rule for forwardBody says to reject such a body. The agent follows that rule, so no unchecked bytes pass.
 - source: HTTPAuthConfig.path
   level: MUST
   rule: The path prefix is sanitized before it is used.
@@ -816,8 +815,17 @@
   tests: [test_http_authorizer_gets_clean_path_fixed_headers_and_no_body, test_authorizer_gets_body_up_to_max_size_and_larger_one_is_rejected]
 - source: HTTPAuthConfig.allowedResponseHeaders
   level: MUST
-  rule: Without a list, the service's response headers except Host are copied to the request.
-  tests: [test_response_headers_of_authorizer_except_host_are_copied_by_default]
+  rule: Without a list, no header of the service's response is copied to the request.
+  tests: [test_response_headers_of_authorizer_except_control_headers_are_copied_by_default, test_empty_list_copies_no_header_with_the_flag]
+  differs: By default, all but the control headers are copied, or a backend would get the client's own identity header; the runtime flag ExternalAuthListedHeadersOnly follows it.
+- source: HTTPAuthConfig.allowedResponseHeaders
+  level: MUST
+  rule: A list that names a control header, such as Content-Length, is refused.
+  tests: [test_listed_control_header_is_refused_and_fails_closed, test_manifest_that_names_a_framing_header_fails_closed]
+- source: HTTPAuthConfig.allowedResponseHeaders
+  level: MUST
+  rule: A header that the Connection header of the service's response names is not copied.
+  tests: [test_header_that_connection_of_authorizer_names_is_not_copied]
 - source: HTTPBackendRef, GRPCBackendRef
   level: MUST
   rule: A backend of an unknown kind gives InvalidKind, and the message names the kind.

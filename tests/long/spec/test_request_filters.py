@@ -351,12 +351,6 @@ class Filters(RouteTest):
         headers = [check["headers"].get(key) for key in ("authorization", "content-length", "x-other")]
         self.assertEqual(headers, ["key", "0", None])
 
-    @given(filtered("auth-copy", auth("b", http={"allowedHeaders": ["x-probe"]})))
-    def test_response_headers_of_authorizer_except_host_are_copied_by_default(self) -> None:
-        script = {"server": "b", "headers": {"x-user": "ann", "host": "other.test"}}
-        request = self.get("auth-copy", reply=script)["received"][1]
-        self.assertEqual((request["headers"]["x-user"], request["host"]), ("ann", "auth-copy.example.com"))
-
     @given(filtered("auth-body", auth("b", http={"allowedHeaders": ["x-probe"]}, forwardBody={"maxSize": 8})))
     def test_authorizer_gets_body_up_to_max_size_and_larger_one_is_rejected(self) -> None:
         for size in (7, 8):

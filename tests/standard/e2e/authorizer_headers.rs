@@ -55,7 +55,7 @@ fn forged(url: &str) -> TestRequest {
         .header("authorization", "outer")
 }
 
-const LISTED: &str = "[X-User, x-group, Authorization, x-got, Host]";
+const LISTED: &str = "[X-User, x-group, Authorization, x-got, X-Forwarded-Proto]";
 
 fn ext_auth(service: &str, more: &str) -> String {
     format!(

@@ -104,6 +104,11 @@ fn fleet_without_a_reader_gets_no_metadata() {
         pipeline("", "", &[]),
         with_policy("SecurityPolicy", &format!("{jwt}, cors: {{allowOrigins: ['*']}}")),
         with_policy("SecurityPolicy", &format!("extAuth: {{grpc: {{{HELPER}}}}}")),
+        // Its cluster has a script of the agent.
+        with_policy(
+            "SecurityPolicy",
+            &format!("extAuth: {{http: {{{HELPER}, headersToBackend: [x-user]}}}}"),
+        ),
         with_policy("BackendTrafficPolicy", limit),
         with_authorization("xds.route_name != 'a'"),
         with_header("%REQ(x-user)% %DYNAMIC_METADATA(login:sub)%"),
