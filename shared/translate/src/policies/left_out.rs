@@ -218,16 +218,17 @@ impl<'p> Remainder<'p> {
     fn record(&mut self, fault: &SettingFault, setting: &FieldPath, checked: &Value) -> usize {
         let SettingFault {
             diagnostic,
-            candidates: _,
+            candidates,
             default,
         } = fault;
-        if let Some(default) = default {
+        if let Some(default) = default
+            && candidates.first() == Some(setting)
+        {
             self.defaults.push((setting.clone(), default.clone()));
         }
 
         // A field that is only missing because it was removed is no second mistake.
-        if diagnostic.path.get(checked).is_none()
-            && let Some(&index) = self.removed_by.get(&diagnostic.path)
+        if let Some(&index) = self.removed_by.get(&diagnostic.path)
             && let Some((_, settings)) = self.omissions.get_mut(index)
         {
             settings.retain(|earlier| !setting.contains(earlier));

@@ -24,7 +24,7 @@ pub(crate) struct SettingFault {
     pub(super) diagnostic: Diagnostic,
     /// The first of these that the policy sets is left out. Empty if the fault closes.
     pub(super) candidates: Vec<FieldPath>,
-    /// The value of the left-out setting, if no other policy has one.
+    /// The value of the first candidate once it is left out, if no other policy has one.
     pub(super) default: Option<Value>,
 }
 
@@ -51,7 +51,7 @@ impl SettingFault {
         }
     }
 
-    /// The same fault, for a setting that needs a value. It gets `default` if no other policy has one.
+    /// The same fault, for a field that the spec requires. It gets `default` if no other policy has one.
     pub(super) fn with_default(self, default: impl Into<Value>) -> Self {
         Self {
             default: Some(default.into()),

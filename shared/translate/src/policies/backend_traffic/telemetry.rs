@@ -7,7 +7,8 @@ use gateway_ir::stat_name::without_dots;
 use gateway_ir::traffic::telemetry::{BackendMetrics, BackendTelemetry, BackendTracing};
 use gateway_ir::values::substitution_format::check_log_format;
 
-use crate::policies::setting_fault::FaultCollector;
+use crate::policies::setting_fault::FaultEffect::LeaveOut;
+use crate::policies::setting_fault::{FaultCollector, SettingFault, field_path};
 
 /// The placeholders allowed in a route's stat name.
 const COMMANDS: [&str; 4] = ["%ROUTE_NAME%", "%ROUTE_NAMESPACE%", "%ROUTE_KIND%", "%ROUTE_RULE_NAME%"];
@@ -46,11 +47,11 @@ fn replace_commands(pattern: &str, values: [&str; 4]) -> String {
     replaced
 }
 
-/// Checks the format string under `key` of the tracing setting `field`.
-fn check_format(field: &str, key: &str, format: &str, faults: &mut FaultCollector) {
-    if let Err(message) = check_log_format(format) {
-        faults.leave_out(&["telemetry", "tracing", field, key], format!("{format:?} {message}"));
-    }
+/// The fault of the format string under `key` of the tracing setting `field`, if it has one.
+fn format_fault(field: &str, key: &str, format: &str) -> Option<SettingFault> {
+    let message = check_log_format(format).err()?;
+    let path = field_path(&["telemetry", "tracing", field, key]);
+    Some(SettingFault::new(LeaveOut, path, format!("{format:?} {message}")))
 }
 
 fn tracing(spec: &TracingSpec, faults: &mut FaultCollector) -> BackendTracing {
@@ -63,11 +64,17 @@ fn tracing(spec: &TracingSpec, faults: &mut FaultCollector) -> BackendTracing {
         span_name,
     } = spec;
     for (key, value) in tags {
-        check_format("tags", key, value, faults);
+        if let Some(fault) = format_fault("tags", key, value) {
+            faults.push(fault);
+        }
     }
     if let Some(TracingSpanName { client, server }) = span_name {
-        check_format("spanName", "client", client, faults);
-        check_format("spanName", "server", server, faults);
+        for (key, name) in [("client", client), ("server", server)] {
+            if let Some(fault) = format_fault("spanName", key, name) {
+                // With an empty name, Envoy uses its own.
+                faults.push(fault.with_default(""));
+            }
+        }
     }
 
     BackendTracing {

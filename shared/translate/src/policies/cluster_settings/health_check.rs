@@ -154,6 +154,11 @@ fn active(spec: &ActiveSpec, faults: &mut FaultCollector) -> ActiveHealthCheck {
         ActiveHealthCheckerType::Tcp => check.tcp = tcp.as_ref().map(tcp_checker),
         ActiveHealthCheckerType::Grpc => check.grpc = Some(grpc_checker(grpc.as_ref())),
     }
+    if check.http.is_none() && check.tcp.is_none() && check.grpc.is_none() {
+        let kind = r#type.as_str();
+        let message = format!("a check of type {kind} requires the field {}", kind.to_lowercase());
+        faults.leave_out(&["healthCheck", "active"], message);
+    }
     if check.http.as_ref().and_then(|http| http.method.as_deref()) == Some("CONNECT") {
         let path = ["healthCheck", "active", "http", "method"];
         faults.leave_out(&path, "Envoy can't check health with CONNECT; use GET");

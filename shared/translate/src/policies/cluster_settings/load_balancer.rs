@@ -208,7 +208,7 @@ fn check_table_size(size: u64, faults: &mut FaultCollector) {
 /// Checks that the attribute in `field` has a name.
 fn check_name(field: &str, name: Option<&String>, faults: &mut FaultCollector) {
     if name.is_none_or(String::is_empty) {
-        faults.push(missing_name(hash_path().child(field).child("name")));
+        faults.push(missing_name(hash_path().child(field).child("name")).with_default(""));
     }
 }
 

@@ -95,11 +95,8 @@ fn findings(pipeline: &Pipeline) -> Vec<String> {
 
 #[test]
 fn fault_that_only_costs_copies_is_a_warning_of_a_route_that_serves() {
-    let invalid = route_filter(
-        "invalid",
-        "requestMirror: {hostname: {type: Literal, literal: 10.0.0.1_}}",
-    );
-    let of_backend = route_filter("host", "requestMirror: {hostname: {type: Backend}}");
+    let [first, second] =
+        ["host", "second"].map(|name| route_filter(name, "requestMirror: {hostname: {type: Backend}}"));
     let address =
         "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {name: address, namespace: shop}
 spec: {endpoints: [{ip: {address: 192.0.2.1, port: 80}}]}";
@@ -125,7 +122,7 @@ spec: {endpoints: [{ip: {address: 192.0.2.1, port: 80}}]}";
             "spec.rules[0].filters[2].requestMirror.backendRef",
         ),
         (
-            format!("{host}, {to_stock}, {}", filter_ref("invalid")),
+            format!("{host}, {to_stock}, {}", filter_ref("second")),
             CART.to_owned(),
             "spec.requestMirror.hostname",
         ),
@@ -140,7 +137,7 @@ spec: {endpoints: [{ip: {address: 192.0.2.1, port: 80}}]}";
             "spec.rules[0].backendRefs[0].filters[0]",
         ),
     ] {
-        let pipeline = translate_rule("", &filters, &backends, &[&invalid, &of_backend, address, &foreign]);
+        let pipeline = translate_rule("", &filters, &backends, &[&first, &second, address, &foreign]);
         assert_eq!(findings(&pipeline), [format!("warning {path}")]);
         let report = pipeline.explain("HTTPRoute", "shop", "checkout");
         for layer in 0..3 {

@@ -49,14 +49,14 @@ typedPerFilterConfig:
 }
 
 #[test]
-fn empty_session_name_closes_only_its_rule() {
+fn empty_session_name_is_reported_and_its_rule_serves() {
     let to_cart = "backendRefs: [{name: cart, port: 80}]";
     let rules = format!(
         "  rules: [{{{to_cart}}}, {{matches: [{{path: {{value: /a}}}}], sessionPersistence: {{sessionName: ''}}, {to_cart}}}]"
     );
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let made = translated(&file(&[GATEWAY, &cart, &http_route("home", &rules)]));
-    assert_eq!(made.responses(), [None, Some(500)]);
+    assert_eq!(made.responses(), [None, None]);
     let problems = made.problems("HTTPRoute", "home");
     assert!(
         problems.contains("UnsupportedValue") && problems.contains("sessionPersistence.sessionName"),

@@ -172,7 +172,7 @@ const BACKEND_MISTAKES: &[(&str, &str)] = &[
     ),
     (
         "telemetry.tracing.spanName.client",
-        "telemetry: {tracing: {samplingFraction: {numerator: 0}, spanName: {<client: '%NOPE%',> server: out}}}",
+        "telemetry: {tracing: {samplingFraction: {numerator: 0}, spanName: {client: '<%NOPE%>', server: out}}}",
     ),
     (
         "timeout.tcp.connectTimeout",
