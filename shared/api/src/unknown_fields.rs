@@ -96,11 +96,27 @@ impl UnknownFields {
     /// Writes a placeholder for each field into `manifest`, so that the object still fails closed when it is read back.
     pub(crate) fn write_placeholders(&self, manifest: &mut Value) {
         for (parent, name) in self.all().filter_map(|path| path.rsplit_once('.')) {
-            let pointer = format!("/{}", parent.replace(['.', '['], "/").replace(']', ""));
-            if let Some(Value::Object(fields)) = manifest.pointer_mut(&pointer) {
+            if let Some(Value::Object(fields)) = manifest.pointer_mut(&pointer(parent)) {
                 fields.insert(name.to_owned(), "(unknown field)".into());
             }
         }
+    }
+}
+
+/// The JSON pointer to the field at `path`.
+pub fn pointer(path: &str) -> String {
+    format!("/{}", path.replace(['.', '['], "/").replace(']', ""))
+}
+
+/// Whether `value` contains an ExternalAuth filter or a Gateway's client validation. An unknown field with such a value,
+/// like the `filters` of a TCPRoute, restricts access too.
+pub fn holds_protection(value: &Value) -> bool {
+    match value {
+        Value::Object(fields) => fields.iter().any(|(name, value)| {
+            (matches!(name.as_str(), "externalAuth" | "frontend") && value.is_object()) || holds_protection(value)
+        }),
+        Value::Array(items) => items.iter().any(holds_protection),
+        _ => false,
     }
 }
 

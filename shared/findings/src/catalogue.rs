@@ -466,7 +466,7 @@ catalogue! {
         Envoy, Lasting, Mistake, of Object, rests on [], means [],
         "The setting protects nothing, so the agent ignores it. `explain` reports a warning, and `analyze` an error.",
         "Correct or remove the field that the finding names.";
-    UNUSABLE_CEL_ATTRIBUTE = 2250, Warning, "A CEL expression reads an attribute without a value",
+    UNUSABLE_CEL_ATTRIBUTE = 2250, Warning, "A CEL expression can't work as written",
         Envoy, Lasting, Mistake, of Object, rests on [], means [],
         "Envoy accepts any name in a CEL expression, and the expression then fails for every request: a `Deny` rule denies \
          nothing, a log has no entries, or a header is empty. An authorization rule can't read `response` or `upstream`.",
@@ -502,6 +502,12 @@ catalogue! {
         "Envoy chooses a request's filters by the rule that it matches first. A protection that only the second rule \
          has can't run, so Envoy refuses the request.",
         "Give the rule that recomputes the route the same protection, or remove it from the second rule.";
+    RULE_NEEDS_HTTP = 2265, Error, "An inherited authorization rule needs HTTP requests",
+        Envoy, Lasting, Mistake, of Object, rests on [], means [],
+        "A TCPRoute, TLSRoute or UDPRoute inherits the `authorization` of its Gateway or listener. Envoy knows only the \
+         client's address there. An `Allow` rule with another condition allows no client, and a `Deny` rule ignores its \
+         other conditions. It is a warning if some addresses are still allowed.",
+        "Give the Route a SecurityPolicy whose rules use only `clientCIDRs`, or attach the policy to the HTTP listeners.";
     HTTP3_NOT_USED = 2269, Warning, "`http3` doesn't apply to a backend as written",
         Envoy, Lasting, Mistake, of Object, rests on [], means [],
         "HTTP/3 needs TLS 1.3 and an IP address or DNS name. It isn't used with a client certificate, a WebSocket \

@@ -625,6 +625,23 @@
     - '^status SecurityPolicy/envoy-gateway/policy-for-gateway: ancestors\[0\]\.conditions\[0\]\.(reason: want "Accepted", got "Invalid"|status: want "True", got "False")$'
     - '^xdsIR (envoy-gateway/gateway-1|infra/gw)\.tcp\[0\]\.routes\[0\]\.destination\.settings: missing,'
     - '^xdsIR (envoy-gateway/gateway-1|infra/gw)\.tcp\[0\]\.routes\[0\]\.authorization: not wanted, got \{"defaultAction": "Deny"'
+- why: 'compat: a protection that no listener of its target can enforce'
+  needed_in: corpus
+  cases: ^translate/clienttrafficpolicy-.*-(0041|0063|0089|0121|0194|0195|0211|0221|0260|0281|0289|0314)$
+  differences:
+    - '^status ClientTrafficPolicy/(infra|app)/(policy|rival): ancestors\[0\]\.conditions\[0\]\.(reason: want "Accepted", got "Invalid"|status: want "True", got "False")$'
+    - '^xdsIR infra/gw\.http\[[02]\]\.routes\[[01]\]\.directResponse(: not wanted, got \{"statusCode": 500\}|\.statusCode: want 503, got 500)$'
+- why: 'compat: a protection that no listener of its target can enforce'
+  needed_in: corpus
+  cases: |-
+    (?x)^translate/(
+      backendtrafficpolicy-rate-limit-.*-(0071|0151|0180|0186|0210|0302|0313|0527|0663)
+    | securitypolicy-.*-(0022|0079|0501|0511|0920|0926|1085|1099|1196|1667)
+    )$
+  differences:
+    - '^status (BackendTrafficPolicy|SecurityPolicy)/(infra/above|app/policy): ancestors\[0\]\.conditions\[0\]\.(reason: want "Accepted", got "Invalid"|status: want "True", got "False")$'
+    - '^status BackendTrafficPolicy/infra/above: ancestors\[0\]\.conditions\[1\]\.(reason|type): want "Merged", got "Overridden"$'
+    - '^xdsIR infra/gw\.(tcp\[0\]\.routes\[0\]|udp\[0\]\.route)\.destination\.settings: missing,'
 - why: 'compat: `apiKeyAuth` whose Secrets hold no key'
   needed_in: corpus
   cases: ^translate/(securitypolicy-authorization-on-rule-1058|securitypolicy-oidc-below-gateway-on-listenerset-1520)$

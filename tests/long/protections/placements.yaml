@@ -83,12 +83,14 @@ authorization-by-header:
   kind: SecurityPolicy
   spec: {authorization: {rules: [{action: Allow, principal: {headers: [{name: x-team, values: [blue]}]}}]}}
   admitted: {headers: {x-team: blue}}
+  route_reports: true
 denial-by-header:
   kind: SecurityPolicy
   spec:
     authorization: {defaultAction: Allow, rules: [{action: Deny, principal: {headers: [{name: x-team, values: [red]}]}}]}
   refused: {headers: {x-team: red}}
   admitted: {}
+  route_reports: true
 external-auth-filter:
   kind: Filter
   spec: {type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: *helper, http: {path: /check}}}

@@ -98,3 +98,31 @@ impl Authorization {
             .any(|rule| !rule.principal.client_ip_geo_locations.is_empty())
     }
 }
+
+/// The rules to apply where only the client's address is known. Allow rules with other conditions are dropped; the
+/// other conditions of Deny rules are to be ignored.
+pub fn address_only_rules(source: &Authorization) -> Authorization {
+    let applies = |rule: &&AuthorizationRule| rule.action == AuthorizationAction::Deny || !has_http_conditions(rule);
+    Authorization {
+        rules: source.rules.iter().filter(applies).cloned().collect(),
+        default_action: source.default_action,
+    }
+}
+
+/// Whether `rule` has a condition on anything but the client's address.
+pub fn has_http_conditions(rule: &AuthorizationRule) -> bool {
+    let AuthorizationRule {
+        name: _,
+        action: _,
+        operation,
+        principal,
+        cel,
+    } = rule;
+    let Principal {
+        client_cidrs: _,
+        jwt,
+        headers,
+        client_ip_geo_locations,
+    } = principal;
+    operation.is_some() || cel.is_some() || jwt.is_some() || !headers.is_empty() || !client_ip_geo_locations.is_empty()
+}

@@ -51,6 +51,7 @@ pub(crate) fn route_problems(
     problems.extend(ports::container_port(context, route, parent));
     problems.extend(bypass::problems(context, route, parent, ir_key));
     problems.extend(bypass::displaced_policy::route_problems(context, route, parent));
+    problems.extend(bypass::connection_rules::problem(context, route, parent));
     problems.extend(bypass::https_redirect::problem(context, route, parent, gateway));
     for rule in ServedRule::at_parent(context, route, parent) {
         problems.extend(bypass::withheld_hostname::problem(&rule, ir_key));

@@ -14,6 +14,8 @@ use gateway_findings::words::list;
 use gateway_ir::protection::{Need, client_validation, may_be_open};
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::authorization::Authorization;
+use gateway_translate::decision::RouteKind;
+use gateway_translate::engine::policy_index::Decider;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_translate::parent::Parent;
 use gateway_translate::policies::placement::protections;
@@ -176,6 +178,14 @@ pub(super) fn problems(context: &ExplainContext<'_>, subject: &ReportedObject, p
         }
     }
 
+    if policy.id.kind == RawKind::BackendTlsPolicy {
+        // The Gateway API limits it to TCP, so it closes no UDPRoute.
+        let mut users = context.outcome.translation.policies.deciders_of(&policy.id).peekable();
+        if users.peek().is_some() && users.all(|user| matches!(user, Decider::Route(id) if id.kind == RouteKind::Udp)) {
+            problems.push(no_effect_problem(subject, "validation", Need::TcpConnections));
+        }
+        return problems;
+    }
     for kind in protections(policy) {
         let path = format!("spec.{}", kind.field());
         let is_reported = |problem: &Problem| problem.path.as_ref().is_some_and(|known| path.starts_with(known));

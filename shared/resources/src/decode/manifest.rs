@@ -357,11 +357,16 @@ impl FileDecoder<'_> {
         kind: ObjectKind,
         mut object: serde_json::Value,
     ) {
+        // Admission removes the unknown fields.
+        let with_protection = unknown_fields::holds_protection(&object).then(|| object.clone());
         let AdmissionResult { unknown, faults } = schema.admit(&mut object);
 
         let mut restricting = Vec::new();
         for mut field in unknown {
-            if unknown_fields::is_restricting(&field.path) {
+            let value = with_protection
+                .as_ref()
+                .and_then(|written| written.pointer(&unknown_fields::pointer(&field.path)));
+            if unknown_fields::is_restricting(&field.path) || value.is_some_and(unknown_fields::holds_protection) {
                 restricting.push(field.path.clone());
                 field.message = unknown_fields::message("the affected routes return 500");
                 field.instead = None;

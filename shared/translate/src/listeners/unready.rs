@@ -72,7 +72,7 @@ fn protectors(
     let frontend = gateways
         .get(candidate.gateway_index)
         .and_then(|input| input.frontend.on_port(listener.port));
-    if listener.protocol == ProtocolType::Https && frontend.is_some() {
+    if frontend.is_some() && (listener.protocol == ProtocolType::Https || closed_by.is_some()) {
         protectors.push(Protector::Frontend(candidate.gateway_index));
     }
     protectors

@@ -18,12 +18,13 @@ from gateway_testing.net import server
 from gateway_testing.samples import observation
 from protections import placements
 from protections.credentials import CRASHING_WASM
-from protections.placements import Layout, Placement, Protection, Target
+from protections.placements import Placement, Protection, Target
 from protections.rounds import READY_SECONDS, Round
 
 CONCURRENT_PLACEMENTS = 24
 WAITING_FOR_DOWNLOAD = "EGX-2212"
-SKIPS_LISTENER = "EGX-2239"
+# The protection has no effect, has an error, or leaves out the listener.
+NOT_ENFORCED = ("EGX-2218", "EGX-2211", "EGX-2239")
 
 
 class Result(enum.Enum):
@@ -31,7 +32,7 @@ class Result(enum.Enum):
 
     ENFORCED = "enforced"
     CLOSED = "closed with a finding"
-    SKIPPED = "left to other listeners with a warning"
+    SKIPPED = "left to other traffic with a finding"
     FAILED = "failed"
 
 
@@ -106,8 +107,8 @@ class _Judge:
     def _result(self, placement: Placement, admitted: Seen | None, refused: Seen) -> Result:
         rows = self._rows_of(placement)
         if refused.reached_backend:
-            is_reported = any(row.get("code") == SKIPS_LISTENER for row in rows)
-            return Result.SKIPPED if placement.layout == Layout.BESIDE_HTTPS and is_reported else Result.FAILED
+            is_reported = any(row.get("code") in NOT_ENFORCED for row in rows)
+            return Result.SKIPPED if placement.may_be_skipped and is_reported else Result.FAILED
         if admitted and admitted.reached_backend:
             return Result.ENFORCED
         if any(row["state"] == "broken" and row.get("code") for row in rows):

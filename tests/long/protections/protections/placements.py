@@ -31,6 +31,7 @@ class Protection:
     admitted: Json | None = None
     refusals: list[int | str] = field(default_factory=list)
     keeps_connection: bool = False
+    route_reports: bool = False
 
 
 @dataclass(frozen=True)
@@ -116,8 +117,16 @@ class Placement:
 
     @property
     def holder_kind(self) -> str:
-        """The kind of the object that has the protection."""
-        return self.way.route_kind if self.protection.kind == "Filter" else self.protection.kind
+        """The kind of the object whose status reports that the protection can't be enforced."""
+        is_route = self.protection.kind == "Filter" or self.protection.route_reports
+        return self.way.route_kind if is_route else self.protection.kind
+
+    @property
+    def may_be_skipped(self) -> bool:
+        """Whether its target also covers traffic that the protection isn't meant for, which must keep flowing."""
+        # The Gateway API limits a BackendTLSPolicy to TCP.
+        is_udp_backend = self.way.protocol == "UDP" and self.target in (Target.BACKEND, Target.SERVICE)
+        return self.layout == Layout.BESIDE_HTTPS or (self.protection.kind == "BackendTLSPolicy" and is_udp_backend)
 
 
 def load() -> list[Protection]:
@@ -129,6 +138,9 @@ def load() -> list[Protection]:
 def _combinations(protection: Protection) -> Iterator[tuple[Way, Target, Layout]]:
     only = {"Gateway": [Target.GATEWAY], "Filter": [Target.RULE, Target.BACKEND]}
     targets = only.get(protection.kind, [target for target in Target if target != Target.NOTHING])
+    if protection.kind == "BackendTLSPolicy":
+        # The kind has no selectors, so one would attach it to nothing.
+        targets = [target for target in targets if target not in (Target.GATEWAY_SELECTOR, Target.ROUTE_SELECTOR)]
     for way, target in itertools.product(WAYS, [Target.NOTHING, *targets]):
         yield way, target, Layout.ALONE
         if target == Target.GATEWAY:

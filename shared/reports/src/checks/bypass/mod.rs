@@ -2,6 +2,7 @@
 //! backend, and takes requests that the backend may treat as the protected ones. Or the protection itself is
 //! displaced or unsafe, or a Route takes the requests of an HTTPS redirect.
 
+pub(super) mod connection_rules;
 pub(super) mod displaced_policy;
 pub(super) mod forward_auth;
 pub(super) mod https_redirect;

@@ -6,7 +6,7 @@ use gateway_api::security_policy::authorization::{
 };
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
-use gateway_ir::security::authorization::{Authorization, AuthorizationRule, Principal};
+use gateway_ir::security::authorization::{Authorization, AuthorizationRule, Principal, address_only_rules};
 use gateway_ir::traffic::rate_limit::CidrMatch;
 use gateway_ir::values::RegularExpression;
 use gateway_ir::values::regular_expression::path_expression;
@@ -226,34 +226,6 @@ fn address_in_except(ranges: &[CidrMatch], excluded: &[CidrMatch]) -> Result<Opt
         conditions.push(not(is_excluded));
     }
     Ok(all_of(conditions))
-}
-
-/// The rules to apply where only the client's address is known. Allow rules with other conditions are dropped; the
-/// other conditions of Deny rules are to be ignored.
-fn address_only_rules(source: &Authorization) -> Authorization {
-    let applies = |rule: &&AuthorizationRule| rule.action == AuthorizationAction::Deny || !has_http_conditions(rule);
-    Authorization {
-        rules: source.rules.iter().filter(applies).cloned().collect(),
-        default_action: source.default_action,
-    }
-}
-
-/// Whether `rule` has a condition on anything but the client's address.
-fn has_http_conditions(rule: &AuthorizationRule) -> bool {
-    let AuthorizationRule {
-        name: _,
-        action: _,
-        operation,
-        principal,
-        cel,
-    } = rule;
-    let Principal {
-        client_cidrs: _,
-        jwt,
-        headers,
-        client_ip_geo_locations,
-    } = principal;
-    operation.is_some() || cel.is_some() || jwt.is_some() || !headers.is_empty() || !client_ip_geo_locations.is_empty()
 }
 
 /// The first matching rule wins. A rule without conditions always matches, and ends the list.

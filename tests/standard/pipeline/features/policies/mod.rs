@@ -8,6 +8,8 @@ mod left_out_settings;
 mod lua;
 mod patches;
 mod policy_grants;
+mod protection_placement;
+mod protection_strength;
 mod security_policy;
 mod tenant_policies;
 mod unenforced_policies;
