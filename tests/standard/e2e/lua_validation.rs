@@ -44,7 +44,34 @@ async fn scripts_that_envoy_runs_pass_strict_validation() {
 
 #[tokio::test]
 async fn validation_refuses_a_call_exactly_if_envoy_does() {
+    let http_call = |headers: &str, options: &str| {
+        format!("handle:httpCall('httproute/shop/call-0/rule/0', {{[':method'] = 'GET', {headers}}}, '', {options})")
+    };
+    let headers = "[':path'] = '/', [':authority'] = 'a'";
+    let complete = http_call(headers, "5000");
     let calls = [
+        (complete.as_str(), true),
+        (&http_call("[':path'] = '/', Host = 'a'", "{timeout_ms = 5000}"), true),
+        (&http_call("[':authority'] = 'a'", "5000"), false),
+        (&http_call("[':path'] = '/'", "5000"), false),
+        (&http_call(headers, "nil"), false),
+        (&http_call(headers, "{timeout = 5000}"), false),
+        (
+            &format!("local info = handle:streamInfo() {complete} info:protocol()"),
+            false,
+        ),
+        (&format!("local body = handle:body() {complete} body:length()"), false),
+        ("local info = handle:streamInfo() handle:body() info:protocol()", false),
+        (
+            "local data = handle:streamInfo():dynamicMetadata() handle:body() data:get('a')",
+            false,
+        ),
+        ("local route = handle:route() handle:body() route:metadata()", false),
+        ("handle:streamInfo() handle:body() handle:streamInfo():protocol()", true),
+        (
+            "local counter = handle:stats():counter('a') handle:body() counter:inc()",
+            true,
+        ),
         ("for name in pairs(headers) do headers:remove('x-a') end", false),
         ("for name in pairs(headers) do break end headers:add('x-a', 'b')", false),
         ("for name in pairs(headers) do end headers:add('x-a', 'b')", true),
@@ -81,6 +108,29 @@ async fn validation_refuses_a_call_exactly_if_envoy_does() {
             if log.contains(&expected) { Ok(()) } else { Err(log) }
         })
         .await;
+    }
+}
+
+#[tokio::test]
+async fn response_after_reading_the_body_is_refused_exactly_if_envoy_sends_none() {
+    let readings = [
+        ("whole", "handle:body()", true),
+        ("chunks", "for _ in handle:bodyChunks() do end", false),
+    ];
+    let respond = "handle:respond({[':status'] = '200'}, 'from the script')";
+    let script = |body: &str| format!("function envoy_on_request(handle) {body} end");
+    let documents = readings.map(|(name, reading, works)| {
+        let plain = script(&format!("{reading} {respond}"));
+        assert_eq!(check(&plain, LuaCheck::Run(None)).is_ok(), works, "{reading}");
+        let caught = script(&format!("{reading} pcall(function() {respond} end)"));
+        route_with_policy(KIND, name, &lua(&caught))
+    });
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
+
+    for (name, reading, works) in readings {
+        let request = get(&format!("{name}.example.com/")).method("POST").body(100);
+        let response = fixture.wait_for_success(&request).await;
+        assert_eq!(response.body == "from the script", works, "{reading}");
     }
 }
 

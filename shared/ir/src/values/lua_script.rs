@@ -369,7 +369,8 @@ mod tests {
         let used = r#"
             for key, value in pairs(handle:headers()) do handle:logInfo(key .. value) end
             handle:headers():replace("x-seen", "yes")
-            local headers, body = handle:httpCall("cluster", { [":method"] = "GET" }, "", 1000)
+            local call = { [":method"] = "GET", [":path"] = "/", [":authority"] = "a" }
+            local headers, body = handle:httpCall("cluster", call, "", 1000)
             if handle:streamInfo():dynamicMetadata():get("filter") and string.find(body, "^%w+") then
                 handle:respond({ [":status"] = "403" }, "no " .. os.date("!%Y"))
             end
@@ -457,7 +458,10 @@ mod tests {
             "handle:logInfo(handle:streamInfo():dynamicMetadata():get('jwt').claims.sub)",
             "handle:logInfo(handle:streamInfo():dynamicMetadata():get('jwt'):lower())",
             "for _, name in ipairs(handle:filterContext():get('names')) do handle:logInfo(name) end",
-            "local headers = handle:httpCall('a', {}, '', 1) handle:headers():add('x-user', headers['x-user'])",
+            "local call = {[':method'] = 'GET', [':path'] = '/', host = 'a'} \
+             local headers = handle:httpCall('a', call, '', 1) handle:headers():add('x-user', headers['x-user'])",
+            "local path = handle:headers():get(':path'):match('^/api(.*)') \
+             handle:httpCall('a', {[':method'] = 'GET', [':path'] = path, host = 'a'}, '', 1)",
             "if handle:body():getBytes(0, 1) == '{' then parsed = {} end handle:logInfo(parsed.name)",
             "if handle:headers():get(':method') == 'GET' then handle:unknown() end",
             "pcall(handle.respond, handle, {[':status'] = '403'}) handle:unknown()",
@@ -471,6 +475,14 @@ mod tests {
         for (body, expected) in [
             ("handle:unknown()", "method 'unknown'"),
             ("path:split('/')", "method 'split'"),
+            (
+                "handle:httpCall('a', {[':method'] = 'GET', host = 'a'}, '', 1)",
+                "needs the header :path",
+            ),
+            (
+                "local info = handle:streamInfo() handle:body() info:protocol()",
+                "get it again",
+            ),
             ("json.decode(path)", "global 'json'"),
             ("return envoy.lua.ResponseStatus.Continue", "global 'envoy'"),
             ("os.execute(path)", "field 'execute'"),

@@ -23,9 +23,34 @@ end
 
 local function takes_text(_, value) text(value) end
 
--- A method that returns another object of the API.
-local function returns(value)
+-- The objects that the script can use, by what they stand for. Envoy invalidates them whenever the script waits.
+local issued = {}
+local is_stale = {}
+
+local function wait()
+  for _, instance in pairs(issued) do
+    is_stale[instance] = true
+  end
+  issued = {}
+end
+
+-- A method that returns another object of the API, with the methods of `prototype`.
+local function returns(prototype)
+  return function()
+    issued[prototype] = issued[prototype] or setmetatable({}, getmetatable(prototype))
+    return issued[prototype]
+  end
+end
+
+-- The same for an object that stays valid while the script waits.
+local function returns_lasting(value)
   return function() return value end
+end
+
+local function require_valid(instance)
+  if is_stale[instance] then
+    trial.refuse("an object is invalid after the script has waited for a body or a call: get it again")
+  end
 end
 
 -- An object with these `methods`, and with a method for each of the made-up `values`.
@@ -36,8 +61,15 @@ local function object(methods, values)
   for _, level in ipairs({ "Trace", "Debug", "Info", "Warn", "Err", "Critical" }) do
     methods["log" .. level] = takes_text
   end
-  methods.__index = methods
-  return setmetatable({}, methods)
+  local checked = {}
+  for name, method in pairs(methods) do
+    checked[name] = function(instance, ...)
+      require_valid(instance)
+      return method(instance, ...)
+    end
+  end
+  checked.__index = checked
+  return setmetatable({}, checked)
 end
 
 -- Iterates over a copy of `entries`, without the removed ones. The order of `next` differs between runs.
@@ -54,34 +86,20 @@ local function sorted_pairs(entries)
   end)
 end
 
--- The header objects that the script can use, by their entries. Envoy invalidates them whenever the script waits.
-local header_maps = {}
-
-local function wait() header_maps = {} end
-
 -- A header map that has every header, until the script removes it.
 local function header_map(entries)
-  local map
   local is_iterating = false
-  local function require_valid()
-    if header_maps[entries] ~= map then
-      trial.refuse("a header object is invalid after the script has waited for a body or a call: get it again")
-    end
-  end
   local function value_of(name)
-    require_valid()
     local value = entries[string.lower(name)]
     if value == nil then return made_up(placeholder) end
     return made_up(value or nil)
   end
   local function change(name, value)
-    require_valid()
     if is_iterating then trial.refuse("headers can't be changed before pairs() has ended: collect the names first") end
     entries[string.lower(name)] = value
   end
   local function set(_, name, value) change(text(name), text(value)) end
   local function iterate()
-    require_valid()
     if is_iterating then trial.refuse("pairs() can't begin before an earlier pairs() of the same headers has ended") end
     is_iterating = true
     local next_header = sorted_pairs(entries)
@@ -91,7 +109,7 @@ local function header_map(entries)
       return name, value
     end
   end
-  map = object({
+  return object({
     add = set,
     replace = set,
     remove = function(_, name) change(text(name), false) end,
@@ -104,15 +122,14 @@ local function header_map(entries)
     setHttp1ReasonPhrase = takes_text,
     __pairs = iterate,
   })
-  return map
 end
 
 -- A method that returns the valid header object for `entries`.
 local function returns_headers(entries)
   entries["x-test"] = placeholder
   return function()
-    header_maps[entries] = header_maps[entries] or header_map(entries)
-    return header_maps[entries]
+    issued[entries] = issued[entries] or header_map(entries)
+    return issued[entries]
   end
 end
 
@@ -197,14 +214,48 @@ local connection_stream_info = object({
 })
 
 local stats = object({
-  counter = returns(object({ inc = nothing, add = nothing }, { value = 1 })),
-  gauge = returns(object({ inc = nothing, dec = nothing, add = nothing, sub = nothing, set = nothing }, { value = 1 })),
-  histogram = returns(object({ recordValue = nothing })),
+  counter = returns_lasting(object({ inc = nothing, add = nothing }, { value = 1 })),
+  gauge = returns_lasting(
+    object({ inc = nothing, dec = nothing, add = nothing, sub = nothing, set = nothing }, { value = 1 })
+  ),
+  histogram = returns_lasting(object({ recordValue = nothing })),
 })
 
-local function http_call(_, cluster, headers, _, options, is_asynchronous)
+local CALL_OPTIONS = {
+  asynchronous = true,
+  timeout_ms = true,
+  trace_sampled = true,
+  return_duplicate_headers = true,
+  send_xff = true,
+}
+
+local function require_call_headers(headers)
+  local names = {}
+  for name in next, headers do
+    names[string.lower(tostring(name))] = true
+  end
+  names[":authority"] = names[":authority"] or names.host
+  for _, name in ipairs({ ":method", ":path", ":authority" }) do
+    if not names[name] then trial.lacks_key(name, "httpCall() needs the header " .. name) end
+  end
+end
+
+local function require_call_options(options)
+  if type(options) ~= "table" then
+    if (tonumber(options) or -1) < 0 then error("httpCall() needs a timeout in milliseconds, or a table of options", 3) end
+    return
+  end
+  for name in next, options do
+    if not CALL_OPTIONS[name] then trial.refuse("httpCall() has no option " .. tostring(name)) end
+  end
+end
+
+local function http_call(_, cluster, headers, body, options, is_asynchronous)
   text(cluster)
   if type(headers) ~= "table" then error("httpCall() needs a table of headers", 2) end
+  require_call_headers(headers)
+  if body ~= nil then text(body) end
+  require_call_options(options)
   if type(options) == "table" then is_asynchronous = options.asynchronous end
   if not is_asynchronous then wait() end
   return made_up({ [":status"] = STATUS }, placeholder)

@@ -35,6 +35,13 @@ function trial.refuse(message)
   error(message, 0)
 end
 
+-- Raises the error for a table without `key`. If the script has that key anywhere, a real request may give it a value.
+function trial.lacks_key(key, message)
+  local is_written = string.find(source, "%[%s*[\"']" .. key .. "[\"']%s*%]%s*=[^=]")
+  if is_written then error(message, 0) end
+  trial.refuse(message)
+end
+
 -- Ends the script's function, as Envoy does after `respond()`.
 function trial.respond()
   has_responded = true
