@@ -3,6 +3,8 @@
 //!
 //! The names come from the Envoy binaries: every word in them was tried as a variable, and as a member of each.
 
+use std::net::IpAddr;
+
 use cel::common::ast::{Expr, IdedExpr, LiteralValue};
 use gateway_documents::similar::similar;
 
@@ -98,6 +100,13 @@ pub enum AttributeFault {
     UnsetInAuthorization(String),
     /// A condition is only an attribute that is never true or false.
     NoCondition,
+    /// An attribute is compared with a string that it never equals.
+    NeverEqual {
+        /// The attribute.
+        name: String,
+        /// What the attribute has instead, worded to follow its name.
+        why: &'static str,
+    },
 }
 
 /// Where an expression is evaluated.
@@ -127,6 +136,10 @@ pub fn fault(expression: &str, usage: ExpressionUse) -> Option<AttributeFault> {
         }
     }
 
+    if let Some(fault) = impossible_comparison(&tree) {
+        return Some(fault);
+    }
+
     if usage == ExpressionUse::Value || matches!(&tree.expr, Expr::Select(select) if select.test) {
         return None;
     }
@@ -146,6 +159,49 @@ fn fault_in_authorization(path: &[&str]) -> Option<AttributeFault> {
             name @ ("node" | "upstream_host_metadata" | "upstream_host_locality_metadata"),
             ..,
         ] => Some(AttributeFault::UnsetInAuthorization(format!("{root}.{name}"))),
+        _ => None,
+    }
+}
+
+/// The first `==`, `!=` or `in` between an attribute and a string that it can't have.
+fn impossible_comparison(tree: &IdedExpr) -> Option<AttributeFault> {
+    if let Expr::Call(call) = &tree.expr
+        && matches!(call.func_name.as_str(), "_==_" | "_!=_" | "@in")
+        && let [left, right] = call.args.as_slice()
+    {
+        for (attribute, other) in [(left, right), (right, left)] {
+            let Some(path) = path_of(attribute) else { continue };
+            let values = if matches!(other.expr, Expr::List(_)) {
+                children(other)
+            } else {
+                vec![other]
+            };
+            for value in values {
+                if let Expr::Literal(LiteralValue::String(text)) = &value.expr
+                    && let Some(why) = why_never_equal(&path, text.inner())
+                {
+                    return Some(AttributeFault::NeverEqual {
+                        name: path.join("."),
+                        why,
+                    });
+                }
+            }
+        }
+    }
+    children(tree).into_iter().find_map(impossible_comparison)
+}
+
+fn why_never_equal(path: &[&str], text: &str) -> Option<&'static str> {
+    match path {
+        ["source" | "destination" | "upstream", "address"] if text.parse::<IpAddr>().is_ok() => {
+            Some("also has the port; use `startsWith`")
+        }
+        ["request", "method"] if text.contains(char::is_lowercase) => Some("is in uppercase"),
+        ["source" | "destination" | "upstream", "port"]
+        | ["request" | "response", "size" | "total_size" | "code" | "grpc_status"] => {
+            Some("is a number; remove the quotes")
+        }
+        ["connection", "mtls" | "peer_certificate_valid"] => Some("is true or false; remove the quotes"),
         _ => None,
     }
 }
@@ -251,6 +307,27 @@ mod tests {
                 similar: similar.map(str::to_owned),
             };
             assert_eq!(fault(expression, ExpressionUse::Value), Some(unknown));
+        }
+    }
+
+    #[test]
+    fn comparison_with_a_string_that_the_attribute_never_has_is_a_fault() {
+        for (expression, is_fault) in [
+            ("source.address == '10.0.0.1'", true),
+            (
+                "source.address == '10.0.0.1:80' || source.address.startsWith('10.0.0.1')",
+                false,
+            ),
+            ("!(request.method in ['GET', 'head'])", true),
+            ("'500' != response.code", true),
+            ("request.headers['x-code'] == '500'", false),
+        ] {
+            let found = fault(expression, ExpressionUse::LogCondition);
+            assert_eq!(
+                matches!(found, Some(AttributeFault::NeverEqual { .. })),
+                is_fault,
+                "{expression}"
+            );
         }
     }
 

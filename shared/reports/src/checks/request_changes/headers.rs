@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use crate::checks::filters::{WrittenFilter, route_filter, written_filters};
 use crate::checks::paths::forwards;
+use crate::checks::variables::header_writes::written_headers;
 use crate::facts::{items_at, value_at};
 use crate::traffic::rule::ServedRule;
 
@@ -70,8 +71,10 @@ pub(crate) fn problems(rule: &ServedRule<'_>) -> Vec<Problem> {
     }
     let manifest = rule.context.shared_route_manifest(rule.route.kind, &rule.route.key);
     let mut changes = rule.ir.security.as_deref().map(policy_changes).unwrap_or_default();
+    let mut problems = Vec::new();
     for filter in written_filters(rule, &manifest) {
         add_filter_changes(rule, &filter, &mut changes);
+        problems.extend(copies_of_removed_headers(rule, &filter));
     }
     changes.sort_by_key(|change| (change.stage, change.effect));
 
@@ -97,7 +100,6 @@ pub(crate) fn problems(rule: &ServedRule<'_>) -> Vec<Problem> {
         }
     }
 
-    let mut problems = Vec::new();
     for (field, cause) in causes {
         let problem = HEADER_LOST.problem(rule.subject(), cause);
         problems.push(problem.at(field.as_str()).fix(HEADER_LOST.fix));
@@ -105,13 +107,35 @@ pub(crate) fn problems(rule: &ServedRule<'_>) -> Vec<Problem> {
     problems
 }
 
+/// A problem for each value of a header modifier that reads a header which the modifier removes, as if to rename it.
+fn copies_of_removed_headers(rule: &ServedRule<'_>, filter: &WrittenFilter<'_>) -> Vec<Problem> {
+    let Some(modifier) = filter.value.get("requestHeaderModifier") else {
+        return Vec::new();
+    };
+    let mut problems = Vec::new();
+    for written in written_headers(modifier, &format!("{}.requestHeaderModifier", filter.path)) {
+        let format = written.value.to_ascii_lowercase();
+        let mut removed = items_at(modifier, "remove").iter().filter_map(Value::as_str);
+        if let Some(source) = removed.find(|name| format.contains(&format!("%req({})", name.to_ascii_lowercase()))) {
+            let cause = format!(
+                "{} doesn't get the value of {source}: Envoy removes that header first",
+                written.name
+            );
+            let problem = HEADER_LOST.problem(rule.subject(), cause).at(written.path);
+            problems.push(problem.fix(format!("keep {source}, or rename it in a Lua script")));
+        }
+    }
+    problems
+}
+
 /// Whether the manifest of `rule` is worth reading.
 fn may_lose_headers(rule: &ServedRule<'_>) -> bool {
     let route = rule.ir;
-    let has_modifier = !route.remove_request_headers.is_empty() || !route.add_request_headers.is_empty();
+    let removes = !route.remove_request_headers.is_empty();
+    let writes = !route.add_request_headers.is_empty();
     let has_identity = route.security.is_some() || !route.external_auth.is_empty();
-    let has_backend_filters = route.backend_filters().next().is_some();
-    forwards(route) && (route.credential_injection.is_some() || has_backend_filters || (has_modifier && has_identity))
+    let has_other_filters = route.credential_injection.is_some() || route.backend_filters().next().is_some();
+    forwards(route) && (has_other_filters || (removes && writes) || (has_identity && (removes || writes)))
 }
 
 /// What is lost if `later` changes the header that `earlier` has set.

@@ -35,6 +35,7 @@ const FILTER_FIELDS: [(&str, NewPath); 4] = [
     ("requestRedirect.path.replacePrefixMatch", NewPath::RedirectedPrefix),
 ];
 
+const NO_LEADING_SLASH: &str = "the new path has no leading `/`, which makes the request invalid";
 const NEVER_MATCHES: &str =
     "the pattern never matches: it requires a `?`, and Envoy matches the path without its query";
 
@@ -70,9 +71,7 @@ impl NewPath {
         } else if self == Self::Rewrite && text.is_empty() {
             Some("Envoy ignores an empty new path: write `/`".to_owned())
         } else if matches!(self, Self::Rewrite | Self::RewrittenPrefix) && !text.is_empty() && !text.starts_with('/') {
-            Some(format!(
-                "the new path {text} has no leading `/`, which makes the request invalid"
-            ))
+            Some(NO_LEADING_SLASH.to_owned())
         } else {
             None
         }
@@ -112,12 +111,10 @@ pub(crate) fn rule_problems(rule: &ServedRule<'_>) -> Vec<Problem> {
 
 /// The faulty field of the HTTPRouteFilter with this `manifest`, and what goes wrong.
 fn route_filter_fault(manifest: &Value) -> Option<(&'static str, String)> {
+    const PATTERN: &str = "spec.urlRewrite.path.replaceRegexMatch.pattern";
     const SUBSTITUTION: &str = "spec.urlRewrite.path.replaceRegexMatch.substitution";
 
-    for path in [
-        "spec.urlRewrite.path.replaceRegexMatch.pattern",
-        "spec.urlRewrite.hostname.pathRegex.pattern",
-    ] {
+    for path in [PATTERN, "spec.urlRewrite.hostname.pathRegex.pattern"] {
         if value_at(manifest, path)
             .and_then(Value::as_str)
             .is_some_and(requires_query)
@@ -125,8 +122,25 @@ fn route_filter_fault(manifest: &Value) -> Option<(&'static str, String)> {
             return Some((path, NEVER_MATCHES.to_owned()));
         }
     }
-    let cause = NewPath::Substitution.fault(value_at(manifest, SUBSTITUTION)?.as_str()?)?;
-    Some((SUBSTITUTION, cause))
+    let pattern = value_at(manifest, PATTERN)?.as_str()?;
+    let substitution = value_at(manifest, SUBSTITUTION)?.as_str()?;
+    if drops_leading_slash(pattern, substitution) {
+        return Some((SUBSTITUTION, NO_LEADING_SLASH.to_owned()));
+    }
+    Some((SUBSTITUTION, NewPath::Substitution.fault(substitution)?))
+}
+
+/// Whether `pattern` matches the slash that begins a path, and `substitution` begins with something else.
+fn drops_leading_slash(pattern: &str, substitution: &str) -> bool {
+    let Some(anchored) = pattern.trim_start_matches("(?i)").strip_prefix('^') else {
+        return false;
+    };
+    // The first group begins just after a slash, as in `^/api/(.*)`.
+    let is_segment = anchored
+        .split_once('(')
+        .is_some_and(|(before, group)| before.ends_with('/') && group.starts_with(['.', '[']));
+    anchored.starts_with('/')
+        && (substitution.starts_with(char::is_alphanumeric) || (is_segment && substitution.starts_with(r"\1")))
 }
 
 /// The problem for a path match of `rule` that no path has.

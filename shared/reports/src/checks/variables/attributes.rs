@@ -54,6 +54,9 @@ impl<'s> Search<'s> {
             Some(AttributeFault::UnsetInAuthorization(name)) => {
                 format!("{consequence}: Envoy doesn't know {name} when it authorizes a request")
             }
+            Some(AttributeFault::NeverEqual { name, why }) => {
+                format!("a comparison has the same result for every request: {name} {why}")
+            }
             Some(AttributeFault::NoCondition) => {
                 format!("{consequence}: it is a value, not a condition; compare it, or test it with `in` or `has`")
             }

@@ -5,15 +5,15 @@ use serde_json::Value;
 use crate::facts::items_at;
 
 /// One header that is added or set.
-pub(super) struct WrittenHeader<'m> {
+pub(crate) struct WrittenHeader<'m> {
     /// The path of its value.
-    pub(super) path: String,
-    pub(super) name: &'m str,
-    pub(super) value: &'m str,
+    pub(crate) path: String,
+    pub(crate) name: &'m str,
+    pub(crate) value: &'m str,
 }
 
 /// The headers that `modifier`, the field at `path`, writes.
-pub(super) fn written_headers<'m>(modifier: &'m Value, path: &str) -> Vec<WrittenHeader<'m>> {
+pub(crate) fn written_headers<'m>(modifier: &'m Value, path: &str) -> Vec<WrittenHeader<'m>> {
     let mut headers = Vec::new();
     for list in ["mutations", "set", "add", "addIfAbsent"] {
         for (index, entry) in items_at(modifier, list).iter().enumerate() {

@@ -3,5 +3,5 @@
 pub(super) mod attributes;
 pub(super) mod client_address;
 pub(super) mod header_patterns;
-mod header_writes;
+pub(super) mod header_writes;
 pub(super) mod literal;

@@ -1,6 +1,7 @@
 //! Valid manifests that miss their purpose get a warning, and similar ones that work get none.
 
 mod displaced_policies;
+mod silent_settings;
 
 use gateway_pipeline_tests::checkout::{TO_CART, checkout, gateway_policy, gateway_with_envoy_proxy, route_policy};
 use gateway_tests::certificates::{TestCa, secret};
