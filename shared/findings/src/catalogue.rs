@@ -462,6 +462,11 @@ catalogue! {
          listeners serve without it.",
         "Give those Routes a SecurityPolicy with `authorization`, or only redirect there. If they are meant to be open, \
          select the protected listeners with `sectionName`, or suppress the finding.";
+    AUTH_HEADERS_NOT_LISTED = 2240, Warning, "An ExternalAuth filter lists no response headers",
+        GatewayApi, Lasting, Mistake, of Object, rests on [], means [RuleStillServes],
+        "Envoy copies each header of the service's response except the control headers, and keeps the client's value of \
+         a header that the service omits. Since Gateway API 1.7.1, an empty list means that no header is copied.",
+        "List each header that the backend trusts in `allowedResponseHeaders`. If there is none, enable the runtime flag `ExternalAuthListedHeadersOnly`.";
     SETTING_LEFT_OUT = 2245, Error, "A rule serves without an invalid setting",
         Envoy, Lasting, Mistake, of Object, rests on [], means [],
         "The setting protects nothing, so the agent ignores it. `explain` reports a warning, and `analyze` an error.",

@@ -6,7 +6,9 @@ import unittest
 from gateway_objects import gateway, listener, route, to
 from gateway_testing import manifests
 from gateway_testing.data import Json
-from harness import CONTROLLER, _binary, _objects
+from harness import CONTROLLER, Manifest, _binary, _objects
+from request_routes import GATEWAY
+from test_authorizer_headers import with_backend_filter, with_filter
 
 LISTENERS = (
     gateway(
@@ -21,7 +23,7 @@ LISTENERS = (
 ANALYZE = "analyze --fail-on warning"
 
 
-def plugin(arguments: str, *objects: Json, flag: str = "") -> subprocess.CompletedProcess[str]:
+def plugin(arguments: str, *objects: Manifest, flag: str = "") -> subprocess.CompletedProcess[str]:
     settings = {
         "apiVersion": f"{manifests.ENVOY_GATEWAY}/v1alpha1",
         "kind": "EnvoyGateway",
@@ -74,3 +76,12 @@ class FlagReports(unittest.TestCase):
             isolated = plugin(f"trace {url}", *LISTENERS, flag="ListenerIsolation").stdout
             self.assertIn(f"listener team{suffix}", isolated)
             self.assertIn("ListenerIsolation", isolated)
+
+    def test_external_auth_without_a_list_is_a_warning_unless_the_flag_is_set(self) -> None:
+        for make, place in ((with_filter, "rules[0]"), (with_backend_filter, "backendRefs[0]")):
+            result = plugin(ANALYZE, GATEWAY, make("auth"))
+            self.assertEqual(result.returncode, 1, result.stdout)
+            for text in ("EGX-2240", f"{place}.filters[0].externalAuth.http.allowedResponseHeaders", "[x-user]"):
+                self.assertIn(text, result.stdout)
+            self.assertEqual(plugin(ANALYZE, GATEWAY, make("auth", "x-user")).returncode, 0)
+            self.assertEqual(plugin(ANALYZE, GATEWAY, make("auth"), flag="ExternalAuthListedHeadersOnly").returncode, 0)

@@ -473,7 +473,8 @@ const LIMIT_ONLY: &str = "requestBuffer: {limit: 1Mi, mode: LimitOnly}";
 const SPDY_UPGRADE: &str = "httpUpgrade: [{type: spdy/3.1}]";
 const BODY_TO_AUTH: &str = "bodyToExtAuth: {maxRequestBytes: 1000}";
 const FORWARD_BODY: &str = "filters: [{type: ExternalAuth, externalAuth: \
-    {protocol: HTTP, http: {}, backendRef: {name: cart, port: 80}, forwardBody: {maxSize: 1000}}}]";
+    {protocol: HTTP, http: {allowedResponseHeaders: [x-user]}, backendRef: {name: cart, port: 80}, \
+    forwardBody: {maxSize: 1000}}}]";
 
 /// A Route with a BackendTrafficPolicy whose settings may break a protocol.
 #[derive(Debug)]

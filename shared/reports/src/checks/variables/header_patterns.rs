@@ -1,9 +1,14 @@
-//! Patterns such as `x-auth-*` in lists of header names, which Envoy compares exactly.
+//! Lists of header names that stand for many headers: by a pattern such as `x-auth-*`, which Envoy compares exactly, or by
+//! being empty.
 
+use gateway_api::envoy_gateway::RuntimeFlags;
 use gateway_api::raw_object::RawKind::SecurityPolicy;
-use gateway_findings::catalogue::LITERAL_HEADER_PATTERN;
+use gateway_findings::catalogue::{AUTH_HEADERS_NOT_LISTED, LITERAL_HEADER_PATTERN};
+use gateway_findings::fix::proposal::ProposedFix;
 use gateway_findings::problem::Problem;
+use serde_json::json;
 
+use crate::facts::{items_at, list_items};
 use crate::traffic::refusals::filter_setting;
 use crate::traffic::rule::ServedRule;
 
@@ -24,6 +29,52 @@ const FILTER_LISTS: [(&str, &str); 5] = [
 
 /// The problems for the lists that apply to `rule`.
 pub(crate) fn problems(rule: &ServedRule<'_>) -> Vec<Problem> {
+    [patterns(rule), unlisted_auth_headers(rule)].concat()
+}
+
+/// A problem for each ExternalAuth filter of the rule or its backendRefs that copies all headers.
+fn unlisted_auth_headers(rule: &ServedRule<'_>) -> Vec<Problem> {
+    let flag = RuntimeFlags::EXTERNAL_AUTH_LISTED_HEADERS_ONLY;
+    let mut services = rule.ir.all_external_auth().filter_map(|auth| auth.http.as_ref());
+    if !services.any(|http| http.response_headers.is_empty()) || rule.context.outcome.resources.has_runtime_flag(flag) {
+        return Vec::new();
+    }
+    let mut lists = Vec::from_iter(rule.field("filters"));
+    let backend_count = rule
+        .field("backendRefs")
+        .map_or(0, |backends| list_items(&backends.value).len());
+    for index in 0..backend_count {
+        lists.extend(rule.field(&format!("backendRefs[{index}].filters")));
+    }
+
+    let mut problems = Vec::new();
+    for filters in lists {
+        for (index, filter) in list_items(&filters.value).iter().enumerate() {
+            let Some(http) = filter.pointer("/externalAuth/http") else {
+                continue;
+            };
+            if !items_at(http, "allowedResponseHeaders").is_empty() {
+                continue;
+            }
+            let path = format!("{}[{index}].externalAuth.http.allowedResponseHeaders", filters.path);
+            let cause = "allowedResponseHeaders is empty, so the backend gets nearly all headers of the authorization \
+                         response, and the client's value of any that the service omits";
+            let list_headers = ProposedFix::set(&filters.object, &path, json!(["x-user"])).by_hand();
+            let problem = AUTH_HEADERS_NOT_LISTED
+                .problem(filters.object.clone(), cause)
+                .at(path)
+                .fix(list_headers.with("with each header that the backend trusts in the place of x-user"))
+                .fix(format!(
+                    "if no backend needs such a header, enable the runtime flag {flag}, which copies none"
+                ));
+            problems.push(problem);
+        }
+    }
+    problems
+}
+
+/// A problem for each pattern.
+fn patterns(rule: &ServedRule<'_>) -> Vec<Problem> {
     if !has_pattern(rule) {
         return Vec::new();
     }
