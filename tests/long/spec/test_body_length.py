@@ -68,10 +68,8 @@ def modifier(**lists: object) -> Json:
     return route_filter("RequestHeaderModifier", **lists)
 
 
-def auth(protocol: str, **settings: object) -> Json:
-    return route_filter(
-        "ExternalAuth", protocol=protocol, backendRef=backend("outside"), **{protocol.lower(): settings}
-    )
+def auth(protocol: str, name: str = "outside", **settings: object) -> Json:
+    return route_filter("ExternalAuth", protocol=protocol, backendRef=backend(name), **{protocol.lower(): settings})
 
 
 def policy(kind: str, name: str, **spec: object) -> list[Json]:
@@ -85,6 +83,17 @@ def security(name: str, **spec: object) -> list[Json]:
 
 def extension(name: str, **spec: object) -> list[Json]:
     return policy("EnvoyExtensionPolicy", name, **spec)
+
+
+def error_page(name: str, hostname: str) -> Json:
+    """Envoy fetches the page in the place of a response with 500."""
+    override = {"match": {"statusCodes": [{"type": "Value", "value": 500}]}, "redirect": {"hostname": hostname}}
+    target = {"group": GATEWAY_API, "kind": "HTTPRoute", "name": name}
+    return {
+        "kind": "BackendTrafficPolicy",
+        "name": name,
+        "spec": {"targetRefs": [target], "responseOverride": [override]},
+    }
 
 
 def early(name: str, **lists: object) -> list[Json]:
@@ -247,6 +256,10 @@ def manifests() -> Iterator[Json]:
     objects = [
         *filtered("remove", modifier(remove=FRAMING)),
         *filtered("own-upgrade", modifier(set=entries({"Upgrade": "%REQ(UPGRADE)%", "Connection": "upgrade"}))),
+        route("authorizer", rule("a", filters=[auth("HTTP", "b", allowedHeaders=[*FRAMING, "x-probe"])])),
+        route("failing", rule("a")),
+        *filtered("page"),
+        error_page("failing", "page.example.com"),
         *early("early-remove", remove=FRAMING),
         *script("lua-body", f"handle:body():setBytes(string.rep('y', {len(NEW_BODY) - len(END)}) .. '{END}')"),
         *processor("processor-body", body="Buffered"),
@@ -423,6 +436,17 @@ class BodyLength(TrafficTest):
             _, received = self.attempt(name, "mark", "empty", headers=CHANGES["upgrade"])
             assert received, name
             self.assertEqual((received.head.get("upgrade"), received.body()), ("websocket", ""), name)
+
+    def test_authorizer_gets_no_length_of_a_body_that_it_does_not_get(self) -> None:
+        for kind, request in REQUESTS.items():
+            check = self.send(HTTP, "authorizer.example.com", **request)["received"][0]
+            framing = [check["headers"].get(name.lower()) for name in FRAMING]
+            self.assertEqual((check["server"], framing, check["body"]), ("b", ["0", None], ""), kind)
+
+    def test_error_page_gets_no_length_of_the_original_body(self) -> None:
+        for kind in REQUESTS:
+            self.attempt("failing", "mark", kind, reply={"status": 500})
+            self.assertEqual(self.received.pop(f"page.example.com/mark/{kind}").body(), "", kind)
 
     def test_replaced_body_keeps_its_new_content_length(self) -> None:
         for name in ("lua-body", "processor-body"):
