@@ -519,7 +519,9 @@ async fn patch_that_damages_a_certificate_ca_or_crl_is_quarantined_and_the_route
         (CLIENT_CA, "/validation_context/crl", CRL),
         ("vault/shop-ca", "/validation_context/trusted_ca", JUNK),
         ("vault/shop-ca", "/validation_context/crl", CRL),
+        ("vault/shop-ca", "/validation_context", "{}"),
     ] {
+        println!("the patch sets {path} of {name}");
         // The certificates change too, so they are suspects.
         tls.write_certificates(None, &[&secret_patch(name, path, value)]);
         tls.expect_quarantined(&["EnvoyPatchPolicy infra/by-hand"]).await;

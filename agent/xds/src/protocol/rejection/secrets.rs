@@ -8,10 +8,12 @@ use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 
-use gateway_xds::message::decode::contents;
+use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::Secret;
+use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::secret::Type;
 use gateway_xds::message::decode::may_mention;
 use gateway_xds::message::encode::put_field;
 use gateway_xds::table::{Resource, ResourceType};
+use prost::Message as _;
 
 use crate::protocol::proxy::ProxyState;
 use crate::protocol::proxy::known::KnownResource;
@@ -143,28 +145,55 @@ impl TypeState {
 
 /// `secret` with a random value in a field without effect, so that Envoy validates it again. The version is unchanged.
 pub(in crate::protocol) fn with_new_hash(secret: &Resource) -> Resource {
-    // In `Secret`: a certificate and a CA bundle. Field 1 of both is a `DataSource`.
-    const TLS_CERTIFICATE: u32 = 2;
-    const VALIDATION_CONTEXT: u32 = 4;
-    const SOURCE: u32 = 1;
-    // `DataSource.watched_directory` and its path, which a secret doesn't use.
-    const WATCHED_DIRECTORY: u32 = 5;
-    const PATH: u32 = 1;
-
     let mut body = secret.body.to_vec();
-    for content in [TLS_CERTIFICATE, VALIDATION_CONTEXT] {
-        if contents(&secret.body, content).any(|message| contents(message, SOURCE).next().is_some()) {
-            let mut addition = format!("/resent/{:016x}", RandomState::new().hash_one(())).into_bytes();
-            for field in [PATH, WATCHED_DIRECTORY, SOURCE, content] {
-                let inner = std::mem::take(&mut addition);
-                put_field(&mut addition, field, &inner);
-            }
-            // Protobuf merges a message that is repeated.
-            body.extend(addition);
+    if let Some(fields) = field_without_effect(secret) {
+        let mut addition = format!("/resent/{:016x}", RandomState::new().hash_one(())).into_bytes();
+        for field in fields.iter().rev() {
+            let inner = std::mem::take(&mut addition);
+            put_field(&mut addition, *field, &inner);
         }
+        // Protobuf merges a message that is repeated.
+        body.extend(addition);
     }
     Resource {
         body: body.into(),
         ..secret.clone()
+    }
+}
+
+/// The field numbers that lead from `secret` to a string that Envoy doesn't read, if it is for TLS.
+fn field_without_effect(secret: &Resource) -> Option<&'static [u32]> {
+    // In `Secret`, and then in these two.
+    const TLS_CERTIFICATE: u32 = 2;
+    const VALIDATION_CONTEXT: u32 = 4;
+    const CERTIFICATE_CHAIN: u32 = 1;
+    const PASSWORD: u32 = 3;
+    const PKCS12: u32 = 8;
+    const TRUSTED_CA: u32 = 1;
+    const CRL: u32 = 7;
+    // In `DataSource`. A secret doesn't use `watched_directory` and its path.
+    const INLINE_STRING: u32 = 3;
+    const WATCHED_DIRECTORY: u32 = 5;
+    const PATH: u32 = 1;
+    // A patch has removed the content. Envoy reads the same from such a secret if it has only a password.
+    const OF_EMPTY: &[u32] = &[TLS_CERTIFICATE, PASSWORD, INLINE_STRING];
+
+    // The agent encoded it, so it decodes.
+    match Secret::decode(secret.body.as_ref()).ok()?.r#type {
+        Some(Type::TlsCertificate(certificate)) if certificate.certificate_chain.is_some() => {
+            Some(&[TLS_CERTIFICATE, CERTIFICATE_CHAIN, WATCHED_DIRECTORY, PATH])
+        }
+        Some(Type::TlsCertificate(certificate)) if certificate.pkcs12.is_some() => {
+            Some(&[TLS_CERTIFICATE, PKCS12, WATCHED_DIRECTORY, PATH])
+        }
+        Some(Type::ValidationContext(validation)) if validation.trusted_ca.is_some() => {
+            Some(&[VALIDATION_CONTEXT, TRUSTED_CA, WATCHED_DIRECTORY, PATH])
+        }
+        Some(Type::ValidationContext(validation)) if validation.crl.is_some() => {
+            Some(&[VALIDATION_CONTEXT, CRL, WATCHED_DIRECTORY, PATH])
+        }
+        Some(Type::ValidationContext(validation)) if validation.encoded_len() == 0 => Some(OF_EMPTY),
+        Some(Type::TlsCertificate(_)) | None => Some(OF_EMPTY),
+        Some(Type::ValidationContext(_) | Type::GenericSecret(_) | Type::SessionTicketKeys(_)) => None,
     }
 }
