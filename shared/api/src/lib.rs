@@ -15,7 +15,6 @@ pub mod backend;
 pub mod backend_traffic_policy;
 pub mod client_traffic_policy;
 pub mod config;
-pub mod control_headers;
 pub mod diagnostic;
 pub mod duration;
 pub mod envoy_extension_policy;

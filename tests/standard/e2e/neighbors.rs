@@ -119,8 +119,8 @@ fn lua(statement: &str) -> String {
     format!("lua: [{{type: Inline, inline: 'function envoy_on_request(handle) {statement} end'}}]")
 }
 
-/// A listener has room for 12 filters, and scripts need two of them for the guard of recomputed routes.
-const SCRIPTS_THAT_FIT: u16 = 10;
+/// A listener has room for 12 filters, and scripts need three of them for the guard of recomputed routes and the body's length.
+const SCRIPTS_THAT_FIT: u16 = 9;
 
 /// Routes whose scripts each respond with their own status, from `first`.
 fn scripted_routes(count: u16, first: u16) -> Vec<String> {

@@ -1,6 +1,7 @@
 //! The kinds of the Gateway API, and the pieces they share.
 
 pub mod backend_tls_policy;
+pub mod control_headers;
 pub mod defaults;
 pub mod fraction;
 pub mod gateway;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use gateway_api::control_headers;
+use gateway_api::gateway_api::control_headers;
 use gateway_api::kubernetes::metadata::ObjectKey;
 
 use super::reader::Annotations;

@@ -1,6 +1,6 @@
 //! Snippets of nginx configuration. A few directives are recognized, and any unknown one may restrict access.
 
-use gateway_api::control_headers;
+use gateway_api::gateway_api::control_headers;
 use gateway_ir::values::regular_expression::RegularExpression;
 
 use super::address_lists::{self, AddressRule};

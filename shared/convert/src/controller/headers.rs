@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gateway_api::control_headers;
+use gateway_api::gateway_api::control_headers;
 
 use super::reader::ConfigKeys;
 use crate::input::HEADER_MAP_KEYS;

@@ -5,7 +5,7 @@
 //!
 //! The cluster test `applied` compares the result with an API server that has the CRDs of 1.7.1 and their admission policy.
 
-use gateway_api::control_headers::is_control;
+use gateway_api::gateway_api::control_headers::is_control;
 use gateway_documents::field_path::Cursor;
 use serde_json::{Map, Value, json};
 

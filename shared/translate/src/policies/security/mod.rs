@@ -14,9 +14,9 @@ mod oidc;
 use std::collections::BTreeMap;
 
 use gateway_api::backend::cluster_settings::EnvoyBackendRef;
-use gateway_api::control_headers;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_gateway::behavior::Conventions;
+use gateway_api::gateway_api::control_headers;
 use gateway_api::gateway_api::references::SecretObjectReference;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawObject;

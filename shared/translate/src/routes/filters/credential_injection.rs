@@ -1,7 +1,7 @@
 //! `credentialInjection` of an HTTPRouteFilter: a credential from a Secret, added to requests.
 
-use gateway_api::control_headers;
 use gateway_api::diagnostic::FieldPath;
+use gateway_api::gateway_api::control_headers;
 use gateway_api::gateway_api::references::SecretObjectReference;
 use gateway_api::http_route_filter::{HttpCredentialInjectionFilter, HttpRouteFilterResource};
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};

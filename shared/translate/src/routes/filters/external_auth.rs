@@ -1,7 +1,7 @@
 //! The ExternalAuth filter: a service allows or denies each request of a rule or backendRef.
 
-use gateway_api::control_headers;
 use gateway_api::diagnostic::FieldPath;
+use gateway_api::gateway_api::control_headers;
 use gateway_api::gateway_api::http_route_rule_filter::{
     ForwardBodyConfig, GrpcAuthConfig, HttpAuthConfig, HttpExternalAuthFilter, HttpRouteExternalAuthProtocol,
     HttpRouteRuleFilter,

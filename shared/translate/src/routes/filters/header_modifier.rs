@@ -1,7 +1,7 @@
 //! The filters RequestHeaderModifier and ResponseHeaderModifier: headers to add, set and remove.
 
-use gateway_api::control_headers;
 use gateway_api::diagnostic::FieldPath;
+use gateway_api::gateway_api::control_headers;
 use gateway_api::gateway_api::http_route_rule_filter::{HttpHeader, HttpHeaderFilter, HttpRouteRuleFilter};
 use gateway_ir::route::header::AddHeader;
 

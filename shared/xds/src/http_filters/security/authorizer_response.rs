@@ -2,7 +2,7 @@
 //!
 //! Translation refuses a list that names one. These are the responses that no list restricts.
 
-use gateway_api::control_headers;
+use gateway_api::gateway_api::control_headers;
 
 use crate::http_filters::extensions::lua;
 use crate::message::pb::hcm::HttpFilter;
