@@ -491,7 +491,7 @@ catalogue! {
         "The Route is attached to a wildcard listener. A more specific listener for its hostname has a protected Route, and \
          isn't ready, for example because its certificate is missing. Envoy returns 421 instead of serving the host \
          without that protection.",
-        "Run `kubectl gateway status` to find that listener, and fix or remove it.";
+        "Fix or remove that listener. `kubectl gateway status -A` shows its error.";
     CERTIFICATE_NOT_OPTIONAL = 2262, Warning, "An optional client certificate is required",
         Envoy, Lasting, Mistake, of Object, rests on [], means [],
         "With `subjectAltNames`, `certificateHashes` or `spkiHashes`, Envoy rejects clients without a certificate, even in mode \

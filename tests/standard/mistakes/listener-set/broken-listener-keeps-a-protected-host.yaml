@@ -1,12 +1,12 @@
-mistake: A listener without a certificate has the hostname of another Route, and a protected Route of its own
+mistake: A listener with a protected Route gets the wrong key, and a Route on the wildcard listener has its hostname
 base: https
-edit: {in: ListenerSet shop/own, right: "hostname: admin.example.com", wrong: "hostname: shop.example.com"}
+edit: {in: Secret shop/admin, right: "tls.key: $KEY", wrong: "tls.key: $OTHER_KEY"}
 answer:
   layer: IR
   code: EGX-2261
   object: HTTPRoute shop/checkout
   field: spec.hostnames
-  line: "hostnames: [shop.example.com]"
+  line: "hostnames: [shop.example.com, admin.example.com]"
 request: https://shop.example.com:8443/cart
 repair: by hand
 ---
@@ -36,7 +36,7 @@ apiVersion: v1
 kind: Secret
 metadata: {name: admin, namespace: shop}
 type: kubernetes.io/tls
-stringData: {tls.crt: $CERTIFICATE, tls.key: $OTHER_KEY}
+stringData: {tls.crt: $CERTIFICATE, tls.key: $KEY}
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
@@ -51,3 +51,11 @@ metadata: {name: admin, namespace: shop}
 spec:
   targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: admin}]
   authorization: {defaultAction: Deny}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: checkout, namespace: shop}
+spec:
+  parentRefs: [{name: edge, namespace: infra}]
+  hostnames: [shop.example.com, admin.example.com]
+  rules: [{backendRefs: [{name: cart, port: 80}]}]

@@ -12,7 +12,7 @@ answer:
   field: spec.parentRefs[0]
   line: "sectionName: queue"
   says: "refuses all clients"
-request: tcp://shop.example.com:9000
+request: tcp://queue:9000/
 repair: by hand
 ---
 apiVersion: gateway.envoyproxy.io/v1alpha1
