@@ -394,7 +394,7 @@ mod tests {
                 spec: ValidatedListener::default(),
             })
             .collect();
-        let faults = find(&candidates, merged, false);
+        let faults = find(&candidates, merged, |_, _| false);
         faults
             .iter()
             .map(|faults| {

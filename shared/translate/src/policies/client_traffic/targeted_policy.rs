@@ -309,7 +309,7 @@ impl TargetedPolicy<'_, '_> {
         };
         match http3::obstacle(placement.listener, tls, placement.udp_listener, envoy) {
             Some(warning) => found.warnings.push(warning),
-            None => listener.http3 = Some(settings.clone()),
+            None => listener.http3 = Some(*settings),
         }
     }
 

@@ -1,7 +1,5 @@
 //! The one definition of protections and of overlapping matches, and the findings that compare rules by it.
 
-#![expect(clippy::indexing_slicing, reason = "unexpected output fails the test")]
-
 use gateway_ir::protection::ProtectionKind;
 use gateway_ir::route::overlap::Overlap;
 use gateway_pipeline_tests::checkout::{TO_CART, checkout, route_policy};
