@@ -1354,6 +1354,11 @@
     - '^xdsIR infra/gw\.tcp\[0\]\.routes\[0\]\.statName: want "app/raw/%ROUTE_RULE_NUMBER%", got "raw"$'
 - why: 'compat: an invalid traffic policy setting that protects nothing'
   needed_in: corpus
+  cases: ^translate/backendtrafficpolicy-telemetry-merged-on-tcproute-0390$
+  differences:
+    - '^status BackendTrafficPolicy/infra/above: ancestors\[0\]\.conditions\[1\]\.(reason|type): want "Overridden", got "Merged"$'
+- why: 'compat: an invalid traffic policy setting that protects nothing'
+  needed_in: corpus
   cases: ^translate/backendtrafficpolicy-load-balancer-on-set-section-0394$
   differences:
     - '^xdsIR infra/gw\.http\[1\]\.routes\[[01]\]\.(metadata\.policies|traffic): not wanted,'

@@ -16,7 +16,6 @@ use crate::report::{Fact, Finding, REFERS_TO, ReportedObject, Severity};
 
 /// One occurrence of an entry of the catalogue. Its `cause` is only compared as a whole, to find repetitions.
 #[derive(Clone, Debug, PartialEq)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Problem {
     /// Its entry.
     pub code: FindingType,

@@ -14,6 +14,11 @@ pub(super) fn narrow(context: &ExplainContext<'_>, owner: &Owner, mut layer: Lay
     layer.problems.retain(|problem| is_specified(context, problem));
     for problem in &mut layer.problems {
         remove_envoy_behavior(problem);
+        // Another controller may not serve the rule in spite of it.
+        if std::mem::take(&mut problem.is_tolerated) && problem.is_error() && layer.verdict != Verdict::No {
+            layer.verdict = Verdict::No;
+            layer.summary.clone_from(&problem.cause);
+        }
     }
     let is_ir = layer.name == LayerName::Ir;
     if is_ir {

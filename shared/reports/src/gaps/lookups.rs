@@ -3,7 +3,9 @@
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawKind;
-use gateway_findings::catalogue::{ATTACHED_TO_NOTHING, BACKEND_INVALID, NO_READY_ENDPOINTS, POLICY_UNFIT};
+use gateway_findings::catalogue::{
+    ATTACHED_TO_NOTHING, BACKEND_INVALID, NO_READY_ENDPOINTS, POLICY_UNFIT, SETTING_LEFT_OUT,
+};
 use gateway_findings::columns::{ProblemBasis, RequestEffect};
 use gateway_findings::problem::{Problem, ProblemLookup};
 use gateway_findings::report::ReportedObject;
@@ -70,7 +72,7 @@ pub(super) fn of(
     }
 
     // A reference that doesn't resolve breaks its rule, so it can't cause such a problem.
-    if columns.means(RequestEffect::RuleStillServes) {
+    if columns.means(RequestEffect::RuleStillServes) || problem.code == SETTING_LEFT_OUT {
         return lookups;
     }
     for FieldValue { namespace, path, value } in &fields {

@@ -116,7 +116,8 @@ pub(crate) fn others(context: &ExplainContext<'_>, route: &RouteFragment, parent
     for fault in parent.faults.iter().filter(|fault| !is_not_permitted(fault)) {
         let effect = effect_of(&context.outcome.translation, route, fault);
         let problem = if effect == RuleEffect::LeavesOutSetting {
-            fault_problem(context, route, fault, catalogue::SETTING_LEFT_OUT).fix(catalogue::SETTING_LEFT_OUT.fix)
+            fault_problem(context, route, fault, catalogue::SETTING_LEFT_OUT)
+                .fix(format!("correct or remove `{}`", fault.diagnostic.path))
         } else {
             let reference = faulty_reference(&manifest, route, fault);
             let problem = problem_with_fixes(context, route, fault, reference.as_ref());

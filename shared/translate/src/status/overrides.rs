@@ -15,6 +15,7 @@ use crate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 use crate::fleets::fleet::Fleet;
 use crate::parent::{Parent, ParentKind};
 use crate::policies::attachment::applied::KINDS;
+use crate::policies::attachment::applied::left_out_settings;
 use crate::policies::attachment::decision::{PolicyDecision, decisions_for};
 use crate::policies::attachment::spec::INVALID;
 use crate::translate::Translation;
@@ -129,7 +130,7 @@ fn is_merged_with(route: &RouteFragment, policy: &RawId, target: &Target<'_>) ->
     covered.flat_map(merged_policies).any(|merged| merged == policy)
 }
 
-/// The policies with which valid policies of a route are merged under one parentRef.
+/// The policies with which those of a route are merged under one parentRef, if they apply at least in part.
 fn merged_policies(parent: &ParentDecision) -> impl Iterator<Item = &RawId> {
     let effective_policies = parent
         .listeners()
@@ -137,7 +138,7 @@ fn merged_policies(parent: &ParentDecision) -> impl Iterator<Item = &RawId> {
         .flat_map(|listener| &listener.policies)
         .flatten();
     effective_policies
-        .filter(|applied| applied.faults.is_empty())
+        .filter(|applied| applied.faults.is_empty() || !left_out_settings(applied).is_empty())
         .filter_map(|applied| applied.merged_with.as_ref())
 }
 

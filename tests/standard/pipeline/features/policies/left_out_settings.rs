@@ -1,7 +1,5 @@
 //! An invalid setting that protects nothing: its policy applies as if that setting alone had not been written.
 
-#![expect(clippy::indexing_slicing, reason = "unexpected output fails the test")]
-
 use gateway_pipeline_tests::contains::assert_contains;
 use gateway_pipeline_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_pipeline_tests::pipeline::Pipeline;
@@ -312,6 +310,10 @@ fn mistake_in_one_of_two_merged_policies_leaves_the_values_of_the_other() {
             });
             assert_fault(&wrong, BACKEND, "parent", parent_field);
             assert_fault(&wrong, BACKEND, "child", field);
+            assert!(
+                !wrong.document["status"].to_string().contains("Overridden"),
+                "{settings}"
+            );
             assert_eq!(wrong.responses(), [None], "{settings}");
             assert_eq!(wrong.document["xdsIR"], right.document["xdsIR"], "{settings}");
         }
