@@ -50,7 +50,7 @@ const PLAIN_NAME_TAGS: [(&str, &str); 7] = [
 
 /// Edits the stats configuration `stats`, for an Envoy that may be too old to have [`ALLOW_OVERRIDES`].
 pub(super) fn keep_stable(stats: &mut Fields, has_tag_overrides: bool) {
-    omit_statistics(stats);
+    omit_statistics(stats, OMITTED_PREFIXES.map(|prefix| json!({ "prefix": prefix })));
     if has_tag_overrides && can_replace_default_tags(stats) {
         set_default(stats, ALLOW_OVERRIDES, json!(true));
         add_tags(stats, &PLAIN_NAME_TAGS);
@@ -58,8 +58,14 @@ pub(super) fn keep_stable(stats: &mut Fields, has_tag_overrides: bool) {
     add_tags(stats, &HASH_TAGS);
 }
 
-/// Adds [`OMITTED_PREFIXES`] to the exclusion list, unless the matcher is of another kind.
-fn omit_statistics(stats: &mut Fields) {
+/// Omits the statistics of the agent's script in the clusters of authorization services. Envoy 1.39 repeats the name of
+/// the cluster in them, where no tag finds it.
+pub(super) fn omit_cluster_scripts(stats: &mut Fields) {
+    omit_statistics(stats, [json!({ "contains": "lua.connection_headers." })]);
+}
+
+/// Adds `omitted` to the exclusion list, unless the matcher is of another kind.
+fn omit_statistics(stats: &mut Fields, omitted: impl IntoIterator<Item = Value>) {
     let Some(matcher) = message(stats, "stats_matcher") else {
         return;
     };
@@ -69,7 +75,7 @@ fn omit_statistics(stats: &mut Fields) {
     if let Some(list) = message(matcher, "exclusion_list")
         && let Value::Array(patterns) = set_default(list, "patterns", json!([]))
     {
-        patterns.extend(OMITTED_PREFIXES.map(|prefix| json!({ "prefix": prefix })));
+        patterns.extend(omitted);
     }
 }
 

@@ -79,6 +79,9 @@ impl ProxyTuning {
             // An Envoy that doesn't know a field would not start.
             let has_new_fields = self.envoy.is_some_and(|version| version >= EnvoyVersion::OLDEST);
             metric_names::keep_stable(stats, has_new_fields);
+            if self.envoy == Some(EnvoyVersion::OLDEST) {
+                metric_names::omit_cluster_scripts(stats);
+            }
             if has_new_fields {
                 let settings = json!([{ "match": { "prefix": "cluster." }, "bins": INITIAL_BINS }]);
                 set_default(stats, "histogram_bucket_settings", settings);
