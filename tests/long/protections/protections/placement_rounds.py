@@ -53,7 +53,9 @@ class _Judge:
         self.results: Counter[Result] = Counter()
         self.errors: list[str] = []
 
-    async def _send(self, placement: Placement, written: Json, key: str, keep: contextlib.ExitStack | None = None) -> Seen:
+    async def _send(
+        self, placement: Placement, written: Json, key: str, keep: contextlib.ExitStack | None = None
+    ) -> Seen:
         way = placement.way
         origin = f"{'https' if way.request.get('tls') else 'http'}://{way.host}"
         # CSRF protection ignores GET.

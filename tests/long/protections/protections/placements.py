@@ -193,7 +193,7 @@ def _parents(placement: Placement) -> list[Json]:
     way, layout, name, port = placement.way, placement.layout, placement.identifier, placement.port
     listener = _listener(way, "a", port, way.host, "missing" if placement.lacks_certificate else "a")
     second = _listener(way, "b", port, way.host if layout == Layout.SECOND_NAMESAKE else "*.example.com")
-    allows_sets = {"allowedListeners": {"namespaces": {"from": "Same"}}}
+    allows_sets: Json = {"allowedListeners": {"namespaces": {"from": "Same"}}}
 
     def listener_set(set_name: str, listeners: list[Json]) -> Json:
         return {"kind": "ListenerSet", "name": set_name, "spec": {"parentRef": {"name": name}, "listeners": listeners}}
@@ -201,7 +201,10 @@ def _parents(placement: Placement) -> list[Json]:
     if layout == Layout.BESIDE_HTTPS:
         return [_gateway(name, [listener, _listener(WAYS[2], "b", port + 1, HOST)])]
     if layout == Layout.ALONE and placement.target in ON_SET:
-        return [listener_set(name, [listener]), _gateway(name, [_listener(WAYS[0], "b", port + 1, HOST)], **allows_sets)]
+        return [
+            listener_set(name, [listener]),
+            _gateway(name, [_listener(WAYS[0], "b", port + 1, HOST)], **allows_sets),
+        ]
     if layout == Layout.ALONE:
         return [_gateway(name, [listener], TARGETED_CLASS if placement.target == Target.CLASS else "pairs")]
     if placement.target in ON_GATEWAY:
@@ -224,7 +227,12 @@ def _backend(placement: Placement) -> tuple[Json, list[Json]]:
     ports = [{"name": "main", "port": "$MAIN", "protocol": "UDP" if placement.way.protocol == "UDP" else "TCP"}]
     service = {"kind": "Service", "name": name, "spec": {"clusterIP": "127.0.0.1", "ports": ports}}
     endpoints = {"addressType": "IPv4", "ports": ports, "endpoints": [{"addresses": ["127.0.0.1"]}]}
-    endpoint_slice = {"kind": "EndpointSlice", "name": name, "labels": {"kubernetes.io/service-name": name}, **endpoints}
+    endpoint_slice = {
+        "kind": "EndpointSlice",
+        "name": name,
+        "labels": {"kubernetes.io/service-name": name},
+        **endpoints,
+    }
     return {"group": "", "kind": "Service", "name": name, "port": "$MAIN"}, [service, endpoint_slice]
 
 
