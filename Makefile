@@ -267,7 +267,7 @@ conformance: ## Run the Gateway API conformance tests ([PROFILES=…] [TESTS=…
 ##@ Tests of a release
 .PHONY: released-api newer-patches test-release test-krew test-arm64 check-platforms test-docs
 
-RELEASED_COMMIT ?= 2a51a0a1a4be54a60d15be53f7e9689be0bfe0d5
+RELEASED_COMMIT ?= 00379036a68efaae9df6f4d860f5a446649b9fda
 released-api: ## Test that gateway-shared keeps the API of the released commit ([RELEASED_COMMIT=REVISION])
 	python3 hack/test_released_api.py
 	hack/released_api.py gateway-shared $(RELEASED_COMMIT)
