@@ -3,6 +3,7 @@
 mod bundle;
 mod extension_policy_targets;
 mod extension_server;
+mod links;
 mod live_change;
 pub(crate) mod oidc_issuer;
 mod quarantine;
