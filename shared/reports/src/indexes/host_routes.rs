@@ -5,9 +5,6 @@ use std::sync::Arc;
 
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
-use rustc_hash::FxHashMap;
-
-use crate::facts::ExplainContext;
 
 /// What a route's path match is sorted by.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -96,22 +93,6 @@ pub(crate) fn routes_by_host(listener: &HttpListener, label_of: impl Fn(&HttpRou
         routes.sort_by(|a, b| a.group().cmp(&b.group()));
     }
     by_host
-}
-
-/// The position of `route` at `listener`; `None` if it isn't served there.
-pub(crate) fn rank_at(context: &ExplainContext<'_>, listener: &HttpListener, route: &HttpRoute) -> Option<usize> {
-    let ranks = context.indexes.route_ranks.get(listener.core.name.as_str(), || {
-        let mut ranks: FxHashMap<(Arc<str>, Arc<str>), usize> = FxHashMap::default();
-        for (rank, route) in listener.routes.iter().enumerate() {
-            ranks
-                .entry((Arc::clone(&route.hostname), Arc::clone(&route.name)))
-                .or_insert(rank);
-        }
-        ranks
-    });
-    ranks
-        .get(&(Arc::clone(&route.hostname), Arc::clone(&route.name)))
-        .copied()
 }
 
 /// The route of `groups` that takes precedence.

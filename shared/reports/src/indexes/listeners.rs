@@ -9,6 +9,7 @@ use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::listener::tcp::TcpListener;
 use gateway_ir::listener::udp::UdpListener;
+use gateway_ir::route::http::HttpRoute;
 use gateway_ir::tls::TlsConfig;
 use gateway_ir::xds::Xds;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
@@ -72,6 +73,19 @@ impl<'a> ExplainContext<'a> {
     /// The position of that listener among all of `gateway`.
     pub(crate) fn listener_position(&self, gateway: &GatewayContext, ir_name: &str) -> Option<usize> {
         self.gateway_listeners(gateway).by_ir_name.get(ir_name).copied()
+    }
+
+    /// The position of `route` at `listener`; `None` if it isn't served there.
+    pub(crate) fn route_rank(&self, listener: &HttpListener, route: &HttpRoute) -> Option<usize> {
+        let key = |route: &HttpRoute| (Arc::clone(&route.hostname), Arc::clone(&route.name));
+        let ranks = self.indexes.route_ranks.get(listener.core.name.as_str(), || {
+            let mut ranks = FxHashMap::default();
+            for (rank, route) in listener.routes.iter().enumerate() {
+                ranks.entry(key(route)).or_insert(rank);
+            }
+            ranks
+        });
+        ranks.get(&key(route)).copied()
     }
 
     /// The listeners of `parent`, which is `gateway` or one of its ListenerSets.

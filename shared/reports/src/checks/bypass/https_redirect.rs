@@ -14,7 +14,7 @@ use gateway_translate::fleets::fleet::GatewayContext;
 use crate::checks::paths::{forwards, has_conditions, literal_path, matching_domains};
 use crate::facts::ExplainContext;
 use crate::facts::provenance::source_object;
-use crate::indexes::host_routes::{first_of, rank_at, routes_by_host};
+use crate::indexes::host_routes::{first_of, routes_by_host};
 use crate::traffic::rule::ServedRule;
 
 /// Where a CA fetches the answer to an HTTP-01 challenge, over plain HTTP.
@@ -84,7 +84,7 @@ fn bypassed_redirect(rule: &ServedRule<'_>, ir_key: &str) -> Option<Arc<HttpRout
     let mut hosts = domains.iter().filter_map(|domain| redirects.get(domain.as_str()));
     let redirect = hosts.find_map(|routes| first_of(&routes.groups_for("", path)))?;
 
-    let own_rank = rank_at(rule.context, listener, rule.ir)?;
+    let own_rank = rule.context.route_rank(listener, rule.ir)?;
     // The routes of a wider hostname come after all of the rule's.
     let is_after_rule = redirect.route.hostname != rule.ir.hostname || own_rank < redirect.rank;
     is_after_rule.then(|| Arc::clone(&redirect.route))

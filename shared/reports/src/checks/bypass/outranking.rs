@@ -13,7 +13,7 @@ use gateway_ir::route::overlap::{Overlap, literal_path};
 use gateway_ir::route::string_match::StringMatch;
 use gateway_translate::routes::rules::rule_of;
 
-use crate::indexes::host_routes::{prefixes_of, rank_at};
+use crate::indexes::host_routes::prefixes_of;
 use crate::indexes::values::ConditionalRoutes;
 use crate::traffic::rule::ServedRule;
 
@@ -91,7 +91,7 @@ pub(super) fn problem(rule: &ServedRule<'_>, listener: &HttpListener) -> Option<
     if open.is_empty() {
         return None;
     }
-    let way = way_around(&open, rule.ir, rank_at(rule.context, listener, rule.ir)?)?;
+    let way = way_around(&open, rule.ir, rule.context.route_rank(listener, rule.ir)?)?;
     let cause = format!("rule {} restricts access, but {way}", rule.index);
     let problem = OUTRANKED_BY_OPEN_RULE.problem(rule.subject(), cause);
     Some(

@@ -6,7 +6,6 @@ use gateway_findings::catalogue::HOSTNAME_WITHHELD;
 use gateway_findings::problem::{Problem, ProblemLookup};
 use gateway_translate::fleets::fleet::ListenerContext;
 
-use crate::indexes::host_routes::rank_at;
 use crate::traffic::rule::ServedRule;
 
 /// The problem for `rule` in the fleet `ir_key`.
@@ -17,7 +16,7 @@ pub(crate) fn problem(rule: &ServedRule<'_>, ir_key: &str) -> Option<Problem> {
     }
     let listener = rule.context.http_listener(ir_key, &rule.listener.ir_name)?;
     let hostname = &rule.ir.hostname;
-    if !listener.covers(hostname) || rank_at(rule.context, listener, rule.ir).is_some() {
+    if !listener.covers(hostname) || rule.context.route_rank(listener, rule.ir).is_some() {
         return None;
     }
     let port = listener.core.external_port;
