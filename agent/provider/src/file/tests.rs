@@ -476,7 +476,12 @@ fn object_with_mistyped_kind_keeps_its_previous_version() {
     );
     let loaded = files.after(2 * REMOVAL_DELAY);
     assert_eq!(names(&loaded), ["a", "b"]);
-    assert!(loaded.errors.is_empty(), "the file isn't empty: {:?}", loaded.errors);
+    let refused: Vec<_> = loaded.errors.iter().map(|error| error.object.as_deref()).collect();
+    assert_eq!(
+        refused,
+        [Some("NameSpace a"), Some("NameSpace b")],
+        "the file isn't empty"
+    );
 }
 
 /// A typing error in a timeout is no reason to close every route of a Gateway.

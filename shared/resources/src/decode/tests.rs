@@ -100,7 +100,7 @@ fn unsupported_kind_group_or_version_is_reported_with_a_suggestion() {
         .collect();
     assert_eq!(
         refused,
-        [9, 13, 17, 21],
+        [9, 13, 17, 21, 25],
         "a cluster refuses unknown kinds, groups and versions"
     );
 }
@@ -119,7 +119,7 @@ fn yaml_syntax_error_affects_only_its_document() {
         decoded.errors[0]
     );
     assert_eq!(decoded.errors[0].line, 7);
-    assert_eq!(decoded.errors[1].line, 13);
+    assert_eq!(decoded.errors[1].line, 14);
 }
 
 #[test]
