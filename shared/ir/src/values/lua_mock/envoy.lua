@@ -242,7 +242,7 @@ end
 
 local function require_call_options(options)
   if type(options) ~= "table" then
-    if (tonumber(options) or -1) < 0 then error("httpCall() needs a timeout in milliseconds, or a table of options", 3) end
+    if (tonumber(options) or -1) < 0 then error("httpCall() needs a timeout or a table of options", 3) end
     return
   end
   for name in next, options do

@@ -92,10 +92,10 @@ pub(crate) fn problems(rule: &ServedRule<'_>) -> Vec<Problem> {
             {
                 causes.entry(&change.field).or_insert(cause);
             }
-            match change.effect {
-                Effect::Remove => drop(current.remove(change.header.as_str())),
-                Effect::Set => drop(current.insert(&change.header, change)),
-                Effect::Add | Effect::SetIfAbsent => drop(current.entry(&change.header).or_insert(change)),
+            if change.effect == Effect::Remove {
+                current.remove(change.header.as_str());
+            } else if change.effect == Effect::Set || !current.contains_key(change.header.as_str()) {
+                current.insert(&change.header, change);
             }
         }
     }
@@ -148,7 +148,8 @@ fn conflict(rule: &ServedRule<'_>, earlier: &Change, later: &Change) -> Option<S
         Effect::SetIfAbsent if earlier.stage == Stage::Identity || earlier.stage == later.stage => return None,
         Effect::SetIfAbsent => {
             return Some(format!(
-                "the credential isn't injected without `overwrite: true`: because of {source}, requests already have the header {header}"
+                "the credential isn't injected without `overwrite: true`: because of {source}, \
+                 requests already have the header {header}"
             ));
         }
         Effect::Remove => "removes",
