@@ -79,16 +79,14 @@ pub(super) fn frontend_cause(
         .iter()
         .enumerate()
         .rfind(|(_, entry)| entry.port == listener.port);
-    let (settings, path, place) = match of_port {
-        Some((index, entry)) => (
-            &entry.tls,
-            FieldPath::field("tls").within_item("perPort", index),
-            "the port",
-        ),
-        None => (&frontend.default, FieldPath::field("default"), "the Gateway"),
+    let (settings, path) = match of_port {
+        Some((index, entry)) => (&entry.tls, FieldPath::field("tls").within_item("perPort", index)),
+        None => (&frontend.default, FieldPath::field("default")),
     };
+    // Beside an HTTPS listener, the Gateway API requires a plain HTTP listener to ignore the settings of its port.
+    let is_for_port = of_port.is_some() && listener.protocol != ProtocolType::Http;
     let is_enforced =
-        |other: &Listener| other.protocol == ProtocolType::Https && (of_port.is_none() || other.port == listener.port);
+        |other: &Listener| other.protocol == ProtocolType::Https && (!is_for_port || other.port == listener.port);
     if settings.validation.as_ref()?.mode == Some(FrontendValidationModeType::AllowInsecureFallback)
         || parent.listeners.iter().any(is_enforced)
     {
@@ -96,6 +94,7 @@ pub(super) fn frontend_cause(
     }
 
     let path = path.child("validation").within("frontend").within("tls").within("spec");
+    let place = if is_for_port { "the port" } else { "the Gateway" };
     let message = format!(
         "applies only to HTTPS listeners, but {place} has none; remove it, and use tls.clientValidation of a \
          ClientTrafficPolicy for a TLS listener"

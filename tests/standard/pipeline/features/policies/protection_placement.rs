@@ -107,6 +107,20 @@ fn client_validation_closes_a_gateway_only_if_no_listener_can_ever_terminate_tls
 }
 
 #[test]
+fn client_validation_of_a_plain_http_port_closes_it_only_without_an_https_listener() {
+    let validation = "validation: {caCertificateRefs: [{group: '', kind: ConfigMap, name: ca}]}";
+    let frontend = format!("  tls: {{frontend: {{default: {{}}, perPort: [{{port: 80, tls: {{{validation}}}}}]}}}}\n");
+    let https = "\n  - {name: https, protocol: HTTPS, port: 8443, tls: {certificateRefs: [{name: web}]}}";
+    for (more, closes) in [("", true), (https, false)] {
+        let gateway = GATEWAY.replace("  listeners:", &format!("{frontend}  listeners:{more}"));
+        let pipeline = pipeline(&[&gateway, &checkout(TO_CART)]);
+        assert_eq!(is_closed(&pipeline), closes, "{more}");
+        let report = report(&pipeline, "Gateway", "infra", "edge");
+        assert_eq!(report.contains("EGX-2239"), !closes, "{report}");
+    }
+}
+
+#[test]
 fn policy_whose_settings_all_have_no_effect_or_whose_route_is_detached_is_not_in_effect() {
     let ignored = gateway_policy("ClientTrafficPolicy", "tls: {minVersion: '1.3'}");
     let detached = checkout(TO_CART).replace("namespace: infra}", "namespace: infra, sectionName: other}");
