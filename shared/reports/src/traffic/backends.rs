@@ -165,7 +165,7 @@ pub(super) fn connect_failure(
     if !Detail::ConnectTimeout.is_in(&responses.outcome) {
         return problem;
     }
-    let timeout = match rule.setting(RawKind::BackendTrafficPolicy, "spec.timeout.tcp.connectTimeout") {
+    let timeout = match rule.setting_for(backend, "spec.timeout.tcp.connectTimeout") {
         Some(setting) => format!("{} in {} of {}", setting.value_text(), setting.path, setting.object),
         None => "10s, the default".to_owned(),
     };
@@ -305,7 +305,7 @@ pub(super) fn rejects_proxy_header(
     if !probe(rule.context, &responses.endpoints)?.http1 {
         return None;
     }
-    let setting = rule.setting(RawKind::BackendTrafficPolicy, "spec.proxyProtocol")?;
+    let setting = rule.setting_for(Some(backend), "spec.proxyProtocol")?;
     let cause = format!(
         "Envoy sends a PROXY protocol header, and {} doesn't expect one",
         backend.object

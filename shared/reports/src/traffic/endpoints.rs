@@ -1,6 +1,5 @@
 //! The problem for single endpoints that fail while the others work, also if retries hide that from clients.
 
-use gateway_api::raw_object::RawKind::BackendTrafficPolicy;
 use gateway_evidence::health::{NEARLY_ALL_PERCENT, is_at_least_percent};
 use gateway_evidence::live::{AdminFacts, EndpointFailure};
 use gateway_evidence::questions::FailureVerdict;
@@ -140,7 +139,7 @@ pub(super) fn problem<'f>(
     let mut problem = ENDPOINT_FAILS
         .problem(object, cause)
         .fix(fix)
-        .fixes(outlier_detection_fix(rule));
+        .fixes(outlier_detection_fix(rule, backend.as_ref()));
     if !pods.is_empty() {
         problem = problem.fact("pods", list(&pods, "and"));
     }
@@ -185,10 +184,10 @@ fn describe_failing(object: &ReportedObject, addresses: &[String], total: usize,
     )
 }
 
-/// The fix that enables outlier detection, if the rule has none.
-fn outlier_detection_fix(rule: &ServedRule<'_>) -> Option<ProposedFix> {
+/// The fix that enables outlier detection, if the backend has none.
+fn outlier_detection_fix(rule: &ServedRule<'_>, backend: Option<&RuleBackend<'_>>) -> Option<ProposedFix> {
     const PATH: &str = "spec.healthCheck.passive";
-    if rule.setting(BackendTrafficPolicy, PATH).is_some() {
+    if rule.setting_for(backend, PATH).is_some() {
         return None;
     }
     let settings = json!({"consecutive5XxErrors": 3, "baseEjectionTime": "30s", "maxEjectionPercent": 50});

@@ -21,8 +21,9 @@ use serde_json::{Map, Value, json};
 
 use super::backends::READ_PROXY_LOG;
 use super::causes::details::Detail;
+use super::down::in_cluster;
 use super::refusals::{filter_setting, logged_reason};
-use super::rule::{ServedRule, Setting};
+use super::rule::{RuleBackend, ServedRule, Setting};
 
 /// Envoy's default request timeout, in seconds.
 const REQUEST_TIMEOUT: i64 = 15;
@@ -294,10 +295,10 @@ pub(super) fn client_gave_up(rule: &ServedRule<'_>) -> Problem {
 }
 
 /// The problem for requests that an open circuit breaker rejects. It is at the lowest limit that a policy sets.
-pub(super) fn overflow(rule: &ServedRule<'_>) -> Problem {
+pub(super) fn overflow(rule: &ServedRule<'_>, backend: Option<&RuleBackend<'_>>) -> Problem {
     let mut limits = Vec::new();
     for field in CIRCUIT_BREAKER_FIELDS.into_iter().chain(["perEndpoint.maxConnections"]) {
-        limits.extend(rule.setting(BackendTrafficPolicy, &format!("spec.circuitBreaker.{field}")));
+        limits.extend(rule.setting_for(backend, &format!("spec.circuitBreaker.{field}")));
     }
     limits.sort_by_key(|limit| limit.value.as_u64());
     let Some(lowest) = limits.first() else {
@@ -336,16 +337,17 @@ fn default_circuit_breaker(rule: &ServedRule<'_>) -> Problem {
     )
 }
 
-/// The problem for requests that are `waiting` because a cluster with this `load` may open no other connection. It is on
+/// The problem for requests that are `waiting` because `cluster` with this `load` may open no other connection. It is on
 /// the field with the limit, or else on `default_owner`.
 pub(super) fn connection_limit(
     definition: FindingType,
     rule: &ServedRule<'_>,
+    cluster: &str,
     load: &ClusterLoad,
     waiting: &str,
     default_owner: ReportedObject,
 ) -> Problem {
-    let Some(setting) = reached_limit(rule, load) else {
+    let Some(setting) = reached_limit(rule, cluster, load) else {
         let limit = load.max_connections;
         let cause = format!("{waiting}: circuitBreaker.maxConnections is {limit} (the default)");
         let raise = rule
@@ -367,9 +369,10 @@ pub(super) fn connection_limit(
 }
 
 /// The field with the limit that makes requests wait; `None` if it has its default.
-fn reached_limit(rule: &ServedRule<'_>, load: &ClusterLoad) -> Option<Setting> {
-    let for_cluster = rule.setting(BackendTrafficPolicy, MAX_CONNECTIONS);
-    let for_endpoint = rule.setting(BackendTrafficPolicy, MAX_ENDPOINT_CONNECTIONS);
+fn reached_limit(rule: &ServedRule<'_>, cluster: &str, load: &ClusterLoad) -> Option<Setting> {
+    let backends = in_cluster(rule, cluster);
+    let for_cluster = rule.backend_setting(&backends, MAX_CONNECTIONS);
+    let for_endpoint = rule.backend_setting(&backends, MAX_ENDPOINT_CONNECTIONS);
     if load.in_flight >= load.max_connections {
         for_cluster
     } else {

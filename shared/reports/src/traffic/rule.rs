@@ -334,6 +334,14 @@ impl<'f> ServedRule<'f> {
         self.setting_with(&self.shared_clusters_of(backends), RawKind::BackendTrafficPolicy, path)
     }
 
+    /// The field at `path` of the BackendTrafficPolicy for `backend`, or for any backend if it is unknown.
+    pub(super) fn setting_for(&self, backend: Option<&RuleBackend<'_>>, path: &str) -> Option<Setting> {
+        match backend {
+            Some(backend) => self.backend_setting(&[backend.setting], path),
+            None => self.setting(RawKind::BackendTrafficPolicy, path),
+        }
+    }
+
     /// The field at `path` of a policy on the backend of one of `clusters`, or else of a policy of the rule.
     fn setting_with(&self, clusters: &[&BackendCluster], kind: RawKind, path: &str) -> Option<Setting> {
         let path_in_spec = path.strip_prefix("spec.")?;

@@ -124,7 +124,7 @@ fn by_cause(
         Cause::Cancelled if !responses.endpoints.is_empty() => {
             waits::blame(limits::client_gave_up(rule), rule, responses)
         }
-        Cause::Overflow => limits::overflow(rule),
+        Cause::Overflow => limits::overflow(rule, rule.backend(responses).as_ref()),
         Cause::RequestBody | Cause::Response => limits::too_large(rule, cause, outcome),
         Cause::RequestHeaders if outcome.status == 431 || Detail::Headers.is_in(outcome) => {
             headers_too_large(rule, outcome)?

@@ -1,6 +1,5 @@
 //! What requests waited for until a timeout or their client ended them: a connection, or the backend's response.
 
-use gateway_api::raw_object::RawKind::BackendTrafficPolicy;
 use gateway_evidence::history::TimeSpent;
 use gateway_evidence::requests::OutcomeGroup;
 use gateway_findings::catalogue::CIRCUIT_BREAKER;
@@ -11,7 +10,7 @@ use crate::facts::provenance::clusters;
 use crate::root_cause::with_culprit;
 use crate::traffic::down::all_admin_facts;
 use crate::traffic::limits::{self, MAX_CONNECTIONS, MAX_ENDPOINT_CONNECTIONS};
-use crate::traffic::rule::ServedRule;
+use crate::traffic::rule::{RuleBackend, ServedRule};
 
 /// How many of the latest intervals with an outcome show where its requests waited.
 const JUDGED_INTERVALS: usize = 3;
@@ -22,7 +21,8 @@ pub(super) fn blame(mut timeout: Problem, rule: &ServedRule<'_>, responses: &Out
     if responses.outcome.is_cut() {
         return timeout;
     }
-    let backend = rule.backend(responses).map(|backend| backend.object);
+    let responding = rule.backend(responses);
+    let backend = responding.as_ref().map(|backend| backend.object.clone());
     let name = backend
         .as_ref()
         .map_or_else(|| "the backend".to_owned(), ToString::to_string);
@@ -36,7 +36,9 @@ pub(super) fn blame(mut timeout: Problem, rule: &ServedRule<'_>, responses: &Out
             ));
         }
         timeout.cause.clone_from(&cause);
-        timeout.fix.insert(0, connection_advice(rule, &name).into());
+        timeout
+            .fix
+            .insert(0, connection_advice(rule, responding.as_ref(), &name).into());
     }
     match backend {
         Some(culprit) => with_culprit(timeout, &culprit, cause),
@@ -66,7 +68,14 @@ fn at_circuit_breaker(rule: &ServedRule<'_>, waiting: &str, backend: Option<&Rep
                     Some(shared) if rule.context.has_several_routes(ir_key, &cluster) => shared.clone(),
                     _ => rule.subject(),
                 };
-                return Some(limits::connection_limit(CIRCUIT_BREAKER, rule, load, waiting, owner));
+                return Some(limits::connection_limit(
+                    CIRCUIT_BREAKER,
+                    rule,
+                    &cluster,
+                    load,
+                    waiting,
+                    owner,
+                ));
             }
         }
     }
@@ -74,13 +83,10 @@ fn at_circuit_breaker(rule: &ServedRule<'_>, waiting: &str, backend: Option<&Rep
 }
 
 /// What to check if Envoy's statistics don't show why there was no connection to the backend with this `name`.
-fn connection_advice(rule: &ServedRule<'_>, name: &str) -> String {
+fn connection_advice(rule: &ServedRule<'_>, backend: Option<&RuleBackend<'_>>, name: &str) -> String {
     let network = format!("check that the Envoy proxies can reach {name}");
     let fields = [MAX_ENDPOINT_CONNECTIONS, MAX_CONNECTIONS];
-    match fields
-        .into_iter()
-        .find_map(|path| rule.setting(BackendTrafficPolicy, path))
-    {
+    match fields.into_iter().find_map(|path| rule.setting_for(backend, path)) {
         Some(limit) => format!(
             "raise `{}` of {}, which is {}, or {network}",
             limit.path,

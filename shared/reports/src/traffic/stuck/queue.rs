@@ -52,6 +52,7 @@ pub(super) fn problem(user: &ClusterUser<'_>, load: &ClusterLoad) -> Option<Back
         limits::connection_limit(
             definition,
             rule,
+            user.cluster,
             load,
             &waiting,
             backend.unwrap_or_else(|| user.subject()),

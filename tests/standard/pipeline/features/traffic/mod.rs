@@ -1,9 +1,9 @@
 //! The verdict on traffic, from recorded requests and a fake clock down to the report.
 
+mod backend_policies;
 mod budget;
 mod earlier_configuration;
 mod failures;
-mod health_checks;
 mod incidents;
 mod noise;
 mod recording;

@@ -1,11 +1,12 @@
-//! Which policy does a failing health check belong to?
+//! Which policy does a failing health check or an open circuit breaker belong to?
 
+use gateway_evidence::cause::Cause;
 use gateway_evidence::live::{LiveEvidence, MaybeKnown};
 use gateway_fixtures::fleet_that_serves;
 use gateway_pipeline_tests::manifests::{GATEWAY, service};
 use gateway_pipeline_tests::pipeline::Pipeline;
 
-use super::recording::{FLEET, problems_in, write_route};
+use super::recording::{FLEET, OK, Recording, problems_in, write_route};
 
 fn policy(namespace: &str, name: &str, spec: &str) -> String {
     format!(
@@ -65,4 +66,31 @@ fn failing_check_of_merged_policies_is_blamed_on_the_one_that_has_its_path() {
         blamed(&pipeline, "httproute/shop/checkout/rule/0"),
         ["parent: the health check of /up fails at every endpoint of Service shop/cart"]
     );
+}
+
+#[test]
+fn open_circuit_breaker_of_one_backend_is_blamed_on_the_policy_of_that_backend() {
+    let backends = [
+        ("cart", "10.0.0.1", "10.0.0.1:8080"),
+        ("canary", "10.0.1.1", "10.0.1.1:8080"),
+    ];
+    let mut pipeline = Pipeline::with_config("envoyProxy: {mergeBackends: {}}", &[GATEWAY]);
+    for (name, address, _) in backends {
+        let spec = format!(
+            "targetRefs: [{{group: '', kind: Service, name: {name}}}], mergeType: StrategicMerge, \
+             circuitBreaker: {{maxParallelRequests: 4}}"
+        );
+        let backend = service("shop", name, &[(address, 8080)]);
+        pipeline.write(name, &[&backend, &policy("shop", name, &spec)]);
+    }
+    write_route(&mut pipeline, "{name: cart, port: 80}, {name: canary, port: 80}");
+    for (name, _, endpoint) in backends {
+        let mut traffic = Recording::new(1);
+        traffic.send_evenly(20, 100, |_| OK.ending(Cause::Overflow, 503).at(endpoint));
+        let finding = traffic.problems(&pipeline).remove(0);
+        assert_eq!(
+            (finding.object.kind.as_str(), finding.object.name.as_str()),
+            ("BackendTrafficPolicy", name)
+        );
+    }
 }
