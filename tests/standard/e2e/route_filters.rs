@@ -346,8 +346,8 @@ async fn broken_rule_takes_only_the_requests_that_its_filters_match() {
         ("secret", format!("filters: [{}, {beta}]", filter_ref("secret"))),
         ("twice", format!("filters: [{gamma}, {beta}]")),
         (
-            "session",
-            format!("filters: [{beta}], sessionPersistence: {{cookie: {{path: '/a;b'}}}}"),
+            "unknown",
+            format!("filters: [{beta}], filter: {{type: ExternalAuth, externalAuth: {{}}}}"),
         ),
     ];
     let mut documents = vec![

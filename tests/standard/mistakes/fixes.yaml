@@ -316,9 +316,25 @@
   case: backend-traffic-policy/table-of-a-power-of-two
   replace:
     "type: SourceIP": "type: Cookie, cookie: {name: sticky, ttl: 60s}"
-  fix: "tableSize: 65537"
-  before: status 200
-  after: "set-cookie: sticky="
+    "tableSize: 65536": "tableSize: 4"
+  # Envoy fills the table in the order of the addresses, so five entries leave out the sixth endpoint, which is down.
+  objects: |
+    {apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, ports: [{name: http, port: 3001}], endpoints: [{addresses: [10.1.0.4]}],
+     metadata: {name: cart-2, namespace: shop, labels: {kubernetes.io/service-name: cart}}}
+    ---
+    {apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, ports: [{name: http, port: 3003}], endpoints: [{addresses: [10.1.0.4]}],
+     metadata: {name: cart-3, namespace: shop, labels: {kubernetes.io/service-name: cart}}}
+    ---
+    {apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, ports: [{name: http, port: 3004}], endpoints: [{addresses: [10.1.0.4]}],
+     metadata: {name: cart-4, namespace: shop, labels: {kubernetes.io/service-name: cart}}}
+    ---
+    {apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, ports: [{name: http, port: 3100}], endpoints: [{addresses: [10.1.0.4]}],
+     metadata: {name: cart-5, namespace: shop, labels: {kubernetes.io/service-name: cart}}}
+    ---
+    {apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, ports: [{name: http, port: 3999}], endpoints: [{addresses: [127.0.0.9]}],
+     metadata: {name: cart-6, namespace: shop, labels: {kubernetes.io/service-name: cart}}}
+  fix: "tableSize: 5"
+  before: status 503
 - name: lua-function
   madeBy: [lua.rs check_script]
   case: policy/calls-no-function

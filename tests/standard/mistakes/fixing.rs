@@ -79,7 +79,7 @@ pub(crate) fn check(case: &FixCase) -> Result<(), String> {
 }
 
 /// The servers that only these cases need, by their ports in the catalog.
-fn scripted_backends() -> [(u16, Behavior); 3] {
+fn scripted_backends() -> [(u16, Behavior); 5] {
     let only_its_own_name = Behavior::script(|request| match request.headers.get("host") {
         Some(host) if host == "cart.localhost" => Reply::Success,
         _ => Reply::Status(404),
@@ -96,6 +96,8 @@ fn scripted_backends() -> [(u16, Behavior); 3] {
     });
     [
         (3002, Behavior::H2c(Arc::new(|_| Reply::Success))),
+        (3003, Behavior::script(|_| Reply::Success)),
+        (3004, Behavior::script(|_| Reply::Success)),
         (3404, only_its_own_name),
         (3504, only_retries),
     ]

@@ -173,11 +173,11 @@ mod tests {
             ),
             (json!({"retry": {"numRetries": -1}}), "retry.numRetries"),
             (
-                json!({"healthCheck": {"active": {"type": "TCP", "timeout": "0s"}}}),
+                json!({"healthCheck": {"active": {"type": "TCP", "tcp": {}, "timeout": "0s"}}}),
                 "healthCheck.active.timeout",
             ),
             (
-                json!({"healthCheck": {"active": {"type": "TCP", "overrides": {}}}}),
+                json!({"healthCheck": {"active": {"type": "TCP", "tcp": {}, "overrides": {}}}}),
                 "healthCheck.active.overrides.port",
             ),
             (

@@ -109,7 +109,8 @@ fn client_validation_closes_a_gateway_only_if_no_listener_can_ever_terminate_tls
 #[test]
 fn client_validation_of_a_plain_http_port_closes_it_only_without_an_https_listener() {
     let validation = "validation: {caCertificateRefs: [{group: '', kind: ConfigMap, name: ca}]}";
-    let frontend = format!("  tls: {{frontend: {{default: {{}}, perPort: [{{port: 80, tls: {{{validation}}}}}]}}}}\n");
+    let frontend =
+        format!("  tls: {{frontend: {{default: {{}}, perPort: [{{port: 8080, tls: {{{validation}}}}}]}}}}\n");
     let https = "\n  - {name: https, protocol: HTTPS, port: 8443, tls: {certificateRefs: [{name: web}]}}";
     for (more, closes) in [("", true), (https, false)] {
         let gateway = GATEWAY.replace("  listeners:", &format!("{frontend}  listeners:{more}"));

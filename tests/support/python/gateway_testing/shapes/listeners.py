@@ -154,6 +154,8 @@ SHAPES = [
         "listeners-of-one-client-ca",
         lambda name, version: [*_https_set(name, name), _own_secret(name, name, version)],
         lambda _size, version: _client_validation("all", version, build.reference("Gateway", build.GATEWAY)),
+        # The Gateway's own listener has no TLS.
+        problems=lambda _size: {"ClientTrafficPolicy EGX-2239": 1},
     ),
     Shape("granted-certificates", _granted_certificate),
     Shape(
