@@ -15,12 +15,14 @@ mod substitution_format;
 mod unicode_groups;
 
 use gateway_fuzz::sometimes_enlarged;
-use substitution_format::{SubstitutionFormat, check_body_format, check_log_format};
+use substitution_format::{SubstitutionFormat, cel_expressions, check_body_format, check_log_format};
 
 libfuzzer_sys::fuzz_target!(|input: &str| {
     let text = sometimes_enlarged(input, 1000);
     let log = check_log_format(&text);
     let header = SubstitutionFormat::new(&*text);
+    let expressions = cel_expressions(&text);
+    assert!(expressions.is_empty() || text.contains("CEL") || text.contains("COALESCE"));
     // A body supports only the commands that all formats support.
     if check_body_format(&text).is_ok() {
         assert_eq!(log, Ok(()));
