@@ -1,7 +1,7 @@
 apiVersion: gateway.networking.k8s.io/v1
-date: "2027-01-04T02:17:14Z"
+date: "2027-01-04T11:12:22Z"
 gatewayAPIChannel: experimental
-gatewayAPIVersion: v1.7.0
+gatewayAPIVersion: v1.7.1
 implementation:
   contact:
   - https://github.com/gateway-agent/gateway-agent/issues
@@ -133,6 +133,9 @@ profiles:
     - GatewayInfrastructure
     - GatewayListenerFilters
     - GatewayRouteHostnameIntersectionPrecedence
+    - HTTPRouteExternalAuth
+    - HTTPRouteExternalAuthForwardBody
+    - HTTPRouteExternalAuthHTTP
   name: GATEWAY-HTTP
   summary: Core tests succeeded. Extended tests succeeded.
 - core:
