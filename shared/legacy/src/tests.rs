@@ -1,4 +1,4 @@
-//! The links of answers in the form of older releases.
+//! The links of answers that an older release gave, and of the forms that those answers lack.
 
 use gateway_trace::request::Request;
 use serde_json::{Value, from_value, json};
@@ -32,19 +32,84 @@ fn layer_without_a_code_gets_that_of_its_summary_or_evidence() {
     }
 }
 
+/// What 2a51a0a1 printed for `command`. `testdata/manifests.yaml` is its input.
+fn recorded(command: &str) -> Value {
+    let answers: Value = serde_json::from_str(include_str!("../testdata/answers.json")).unwrap();
+    answers.get(command).unwrap().clone()
+}
+
+fn recorded_report(command: &str) -> Report {
+    from_value::<Report>(recorded(command)).unwrap().with_links()
+}
+
+fn first_finding(report: Report) -> Finding {
+    report
+        .layers
+        .into_iter()
+        .flat_map(|layer| layer.findings)
+        .next()
+        .unwrap()
+}
+
 #[test]
-fn finding_gets_its_referent_and_hostnames_from_its_evidence_and_fixes() {
-    let mut json = finding(&NO_COMMON_HOSTNAME.code(), "spec.hostnames", "");
-    json["evidence"] = json!([
-        {"label": "refers to", "text": "Service shop/cart, port 80"},
-        {"label": "asked", "text": "a.example.org, b.example.org and c.example.org"},
-    ]);
-    json["fix"] = json!([{"text": "set `spec.hostnames: [a.example.com]` in HTTPRoute shop/cart"}]);
-    let linked = from_value::<Finding>(json).unwrap().with_links();
-    assert_eq!(linked.refers_to, Some(object("Service", "shop", "cart")));
-    let HostnameMismatch { route, suggested } = linked.hostnames.unwrap();
-    assert_eq!(route, ["a.example.org", "b.example.org", "c.example.org"]);
-    assert_eq!(suggested, ["a.example.com"]);
+fn recorded_reports_get_their_referent_hostnames_and_quarantine() {
+    let missing = first_finding(recorded_report("explain httproute/missing -f manifests.yaml"));
+    assert_eq!(missing.refers_to, Some(object("Service", "default", "cart")));
+
+    let detached = first_finding(recorded_report("explain httproute/detached -f manifests.yaml"));
+    let HostnameMismatch { route, suggested } = detached.hostnames.unwrap();
+    assert_eq!(route, ["a.example.org", "b.example.org"]);
+    assert_eq!(suggested, ["a.example.com", "b.example.com"]);
+
+    let error = "failed to create an expression: Invalid struct creation: missing type info for 'Typo'";
+    let entry = FleetQuarantine {
+        fleet: None,
+        path: Some("spec.rules[1]".to_owned()),
+        message: format!("rejected by Envoy: {error}"),
+    };
+    assert_eq!(recorded_report("explain httproute/rejected").quarantine, [entry]);
+}
+
+#[test]
+fn recorded_status_gets_each_cause_of_a_broken_row() {
+    let status: GroupedStatus = from_value(recorded("status -f manifests.yaml")).unwrap();
+    let mut causes = Vec::new();
+    for row in status.with_links().list.items {
+        causes.extend(
+            row.causes
+                .into_iter()
+                .map(|cause| (row.object.name.clone(), cause.text)),
+        );
+    }
+    let missing = |name| format!("there is no Service default/{name}: create it, or correct the reference");
+    let detached =
+        "the Route is for a.example.org and b.example.org, but listener web of default/edge is for *.example.com";
+    let expected = [
+        ("detached", detached.to_owned()),
+        ("missing", missing("cart")),
+        ("missing", missing("site")),
+    ];
+    assert_eq!(causes, expected.map(|(name, text)| (name.to_owned(), text)));
+}
+
+#[test]
+fn recorded_graph_gets_its_ports_and_rules() {
+    let graph: Graph = from_value(recorded("graph httproute/missing -f manifests.yaml")).unwrap();
+    let (mut ports, mut rules) = (Vec::new(), Vec::new());
+    for node in graph.with_links().nodes {
+        ports.extend(node.port.map(|port| (port.protocol, port.number)));
+        rules.extend(node.rule.map(|rule| (rule, node.matches_everything)));
+    }
+    assert_eq!(ports, [("HTTP".to_owned(), 8080)]);
+    assert_eq!(rules, [(0, false), (1, true)]);
+}
+
+#[test]
+fn recorded_trace_gets_the_finding_of_its_cause() {
+    let answer = recorded("trace http://missing.example.com:8080/cart -f manifests.yaml");
+    let trace = from_value::<Trace>(answer).unwrap().with_links();
+    let (_, finding) = trace.deciding_finding().unwrap();
+    assert_eq!(finding.refers_to, Some(object("Service", "default", "cart")));
 }
 
 #[test]
@@ -94,21 +159,10 @@ fn row_gets_each_cause_and_the_number_of_its_other_errors() {
 }
 
 #[test]
-fn node_gets_its_port_rule_or_namespace_from_its_detail_and_id() {
-    let node = |tier: &str, detail: &str, stands_for: Option<usize>| {
-        let json = json!({
-            "id": "HTTPRoute/shop/cart/rule/3", "tier": tier, "name": "shop", "detail": detail, "standsFor": stands_for,
-            "state": "serving",
-        });
-        from_value::<Node>(json).unwrap().with_links()
-    };
-    let port = node("listener", "HTTPS 443 shop.example.com", None).port.unwrap();
-    assert_eq!((port.protocol.as_str(), port.number), ("HTTPS", 443));
-    let rule = node("rule", "PathPrefix /", None);
-    assert_eq!((rule.rule, rule.matches_everything), (Some(3), true));
-    assert!(!node("rule", "PathPrefix /cart", None).matches_everything);
-    assert_eq!(
-        node("route", "Namespace", Some(2)).grouped_namespace.as_deref(),
-        Some("shop")
-    );
+fn node_of_a_namespace_gets_that_namespace() {
+    let json = json!({
+        "id": "shop", "tier": "route", "name": "shop", "detail": "Namespace", "standsFor": 2, "state": "serving",
+    });
+    let node = from_value::<Node>(json).unwrap().with_links();
+    assert_eq!(node.grouped_namespace.as_deref(), Some("shop"));
 }
