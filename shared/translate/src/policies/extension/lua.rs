@@ -4,6 +4,7 @@
 use gateway_api::diagnostic::{Diagnostic, Remedy};
 use gateway_api::envoy_extension_policy::{Lua as Spec, LuaValueType};
 use gateway_api::envoy_proxy::EnvoyProxy;
+use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::envoy_proxy::lua::{LuaValidation, LuaValidationConfig};
 use gateway_api::gateway_api::references::{LocalObjectReference, SecretObjectReference};
 use gateway_api::raw_object::RawObject;
@@ -42,7 +43,7 @@ pub(super) fn lua(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) ->
     let context = input.source.context;
     let conventions = input.view.conventions(context.gateway, context.envoy_proxy);
     let is_inline = field == "inline";
-    check_script(&code, is_inline, context.envoy_proxy).map_err(|fault| fault.within(field))?;
+    check_script(&code, is_inline, context.envoy_proxy, conventions.envoy).map_err(|fault| fault.within(field))?;
 
     let name = name(owner, "lua", index);
     let shared_vm_id = conventions.lua_slots.then(|| name.clone());
@@ -73,7 +74,12 @@ fn referenced_script(
 }
 
 /// Validates a script as the EnvoyProxy configures it. The fault of an inline script may suggest a corrected one.
-fn check_script(code: &str, is_inline: bool, proxy: Option<&EnvoyProxy>) -> Result<(), Diagnostic> {
+fn check_script(
+    code: &str,
+    is_inline: bool,
+    proxy: Option<&EnvoyProxy>,
+    envoy: EnvoyVersion,
+) -> Result<(), Diagnostic> {
     let LuaValidationConfig {
         validation_type,
         strict_validation,
@@ -86,7 +92,7 @@ fn check_script(code: &str, is_inline: bool, proxy: Option<&EnvoyProxy>) -> Resu
     };
 
     let Err(error) = lua_script::check(code, check) else {
-        return Ok(());
+        return check_methods(code, check, envoy);
     };
     if is_inline
         && let Some(corrected) = lua_script::with_entry_points_corrected(code)
@@ -95,4 +101,22 @@ fn check_script(code: &str, is_inline: bool, proxy: Option<&EnvoyProxy>) -> Resu
         return Err(invalid(error).with_suggestion(Some(corrected)));
     }
     Err(invalid(error))
+}
+
+/// Checks that a valid script calls no method that `envoy` lacks. Envoy would end the script there, and forward the request.
+fn check_methods(code: &str, check: LuaCheck<'_>, envoy: EnvoyVersion) -> Result<(), Diagnostic> {
+    const METHOD: &str = "requestHeaders";
+    const SINCE: EnvoyVersion = EnvoyVersion { major: 1, minor: 40 };
+
+    // The mock lacks the renamed method, so the script fails only if it makes the call.
+    if envoy < SINCE
+        && code.contains(METHOD)
+        && lua_script::check(&code.replace(METHOD, "absentHeaders"), check).is_err()
+    {
+        return Err(invalid(format!(
+            "{METHOD}() needs Envoy {SINCE} or newer, but the Gateway has proxies with Envoy {envoy}: upgrade them, or \
+             remove the call"
+        )));
+    }
+    Ok(())
 }
