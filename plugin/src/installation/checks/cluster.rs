@@ -11,11 +11,14 @@ use crate::installation::facts::{ClusterState, NamespaceProblem};
 use crate::installation::objects::{is_from_helm_chart, is_ours, key};
 
 /// The kinds whose existing objects cause no name conflict here. Namespaces and GatewayClasses may have any owner, other
-/// checks cover CRDs and the Deployment, and the Job is recreated whenever it is needed.
-const KINDS_WITHOUT_CONFLICTS: [InstallKind; 5] = [
+/// checks cover the Deployment and the CRDs, whose admission policies are replaced with them, and the Job is recreated
+/// whenever it is needed.
+const KINDS_WITHOUT_CONFLICTS: [InstallKind; 7] = [
     InstallKind::Namespace,
     InstallKind::GatewayClass,
     InstallKind::CustomResourceDefinition,
+    InstallKind::ValidatingAdmissionPolicy,
+    InstallKind::ValidatingAdmissionPolicyBinding,
     InstallKind::Deployment,
     InstallKind::Job,
 ];

@@ -89,11 +89,11 @@ fn check_lines(facts: &ClusterState, flags: PlanFlags) -> Vec<String> {
     let mut options = options();
     options.values.namespace_mode = flags.mode;
     options.config = options.config.with_own_keys(&options.values);
-    let objects = install::render(&options);
     let bundle = flags.bundle.unwrap_or(GatewayApiCrds {
         source: CrdSource::Release(Channel::Experimental),
         objects: Vec::new(),
     });
+    let objects = [bundle.objects.clone(), install::render(&options)].concat();
     let plan = InstallPlan {
         options: &options,
         objects: &objects,
@@ -677,6 +677,31 @@ fn agent_installed_by_helm_chart_is_adopted_with_warning() {
         &existing("gateway-helm-v1.9.0"),
         PlanFlags::default(),
         "bad: Envoy Gateway v1.0.0",
+    );
+}
+
+#[test]
+fn admission_policy_that_came_with_other_crds_is_no_name_conflict() {
+    let content = json!({ "metadata": { "name": "external-auth-headers.gateway.networking.k8s.io" } });
+    let mut facts = empty_cluster();
+    let mut objects = Vec::new();
+    for kind in [
+        InstallKind::ValidatingAdmissionPolicy,
+        InstallKind::ValidatingAdmissionPolicyBinding,
+    ] {
+        let object = InstallObject::new(InstallStep::Definitions, kind, content.clone());
+        facts.existing.insert(key(&object), content.clone());
+        objects.push(object);
+    }
+    let source = CrdSource::File("crds.yaml".to_owned());
+    let flags = PlanFlags {
+        bundle: Some(GatewayApiCrds { source, objects }),
+        ..PlanFlags::default()
+    };
+    let output = check_lines(&facts, flags);
+    assert!(
+        !output.iter().any(|line| line.contains("not managed by")),
+        "{output:#?}"
     );
 }
 
