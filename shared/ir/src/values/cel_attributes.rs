@@ -100,7 +100,7 @@ pub enum AttributeFault {
     UnsetInAuthorization(String),
     /// A condition is only an attribute that is never true or false.
     NoCondition,
-    /// An attribute is compared with a string that it never equals.
+    /// An attribute is compared with a value that it can't have.
     NeverEqual {
         /// The attribute.
         name: String,
@@ -163,10 +163,10 @@ fn fault_in_authorization(path: &[&str]) -> Option<AttributeFault> {
     }
 }
 
-/// The first `==`, `!=` or `in` between an attribute and a string that it can't have.
+/// The first comparison between an attribute and a value that it can't have.
 fn impossible_comparison(tree: &IdedExpr) -> Option<AttributeFault> {
     if let Expr::Call(call) = &tree.expr
-        && matches!(call.func_name.as_str(), "_==_" | "_!=_" | "@in")
+        && let operator @ ("_==_" | "_!=_" | "@in" | "_<_" | "_<=_" | "_>_" | "_>=_") = call.func_name.as_str()
         && let [left, right] = call.args.as_slice()
     {
         for (attribute, other) in [(left, right), (right, left)] {
@@ -177,9 +177,17 @@ fn impossible_comparison(tree: &IdedExpr) -> Option<AttributeFault> {
                 vec![other]
             };
             for value in values {
-                if let Expr::Literal(LiteralValue::String(text)) = &value.expr
-                    && let Some(why) = why_never_equal(&path, text.inner())
-                {
+                let Expr::Literal(literal) = &value.expr else { continue };
+                let is_order = operator.contains(['<', '>']);
+                let why = match literal {
+                    LiteralValue::String(text) if !is_order => {
+                        why_never_equal(&path, text.inner()).or_else(|| why_no_string(&path))
+                    }
+                    LiteralValue::String(_) => why_no_string(&path),
+                    LiteralValue::Int(_) | LiteralValue::UInt(_) | LiteralValue::Double(_) => why_no_number(&path),
+                    _ => None,
+                };
+                if let Some(why) = why {
                     return Some(AttributeFault::NeverEqual {
                         name: path.join("."),
                         why,
@@ -197,6 +205,17 @@ fn why_never_equal(path: &[&str], text: &str) -> Option<&'static str> {
             Some("also has the port; use `startsWith`")
         }
         ["request", "method"] if text.contains(char::is_lowercase) => Some("is in uppercase"),
+        _ => None,
+    }
+}
+
+fn why_no_number(path: &[&str]) -> Option<&'static str> {
+    let is_header = matches!(path, ["request" | "response", "headers" | "trailers", _]);
+    is_header.then_some("is a string; convert it with `int()`")
+}
+
+fn why_no_string(path: &[&str]) -> Option<&'static str> {
+    match path {
         ["source" | "destination" | "upstream", "port"]
         | ["request" | "response", "size" | "total_size" | "code" | "grpc_status"] => {
             Some("is a number; remove the quotes")
@@ -321,6 +340,12 @@ mod tests {
             ),
             ("!(request.method in ['GET', 'head'])", true),
             ("'500' != response.code", true),
+            ("request.size > '5'", true),
+            ("request.headers['content-length'] > 5", true),
+            (
+                "int(request.headers['content-length']) > 5 && request.method > 'a'",
+                false,
+            ),
             ("request.headers['x-code'] == '500'", false),
         ] {
             let found = fault(expression, ExpressionUse::LogCondition);

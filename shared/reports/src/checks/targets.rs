@@ -11,7 +11,7 @@ use gateway_findings::fix::proposal::ProposedFix;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
-use gateway_ir::protection::{Need, client_validation, may_be_open};
+use gateway_ir::protection::{Need, Strength, client_validation, may_be_open};
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::authorization::Authorization;
 use gateway_translate::decision::RouteKind;
@@ -245,8 +245,10 @@ pub(crate) fn frontend_problem(context: &ExplainContext<'_>, gateway: &GatewayCo
 /// Whether `listener` sends the traffic of some route to a backend, without authentication or authorization.
 fn forwards_unchecked(context: &ExplainContext<'_>, gateway: &GatewayContext, listener: &ListenerContext) -> bool {
     let is_open = |route: &HttpRoute| may_be_open(route) && !is_acme_challenge(route);
-    let is_open_layer4 =
-        |authorization: Option<&Authorization>| listener.closing_routes.is_empty() && authorization.is_none();
+    let is_open_layer4 = |authorization: Option<&Authorization>| {
+        let strength = authorization.map(Strength::of_authorization);
+        listener.closing_routes.is_empty() && !strength.is_some_and(Strength::is_required)
+    };
     let ir_key = &gateway.ir_key;
     if let Some(http) = context.http_listener(ir_key, &listener.ir_name) {
         return http.routes.iter().any(|route| is_open(route));

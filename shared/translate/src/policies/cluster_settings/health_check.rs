@@ -23,6 +23,9 @@ use crate::policies::setting_fault::FaultEffect::LeaveOut;
 use crate::policies::setting_fault::{FaultCollector, SettingFault, field_path};
 use crate::telemetry::health_check_log;
 
+/// The methods with which Envoy can check health.
+const METHODS: [&str; 8] = ["GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "TRACE", "PATCH"];
+
 /// The default expected status of a healthy backend.
 const OK: u16 = 200;
 
@@ -159,9 +162,18 @@ fn active(spec: &ActiveSpec, faults: &mut FaultCollector) -> ActiveHealthCheck {
         let message = format!("a check of type {kind} requires the field {}", kind.to_lowercase());
         faults.leave_out(&["healthCheck", "active"], message);
     }
-    if check.http.as_ref().and_then(|http| http.method.as_deref()) == Some("CONNECT") {
+    if let Some(method) = check.http.as_ref().and_then(|http| http.method.as_deref())
+        && !method.is_empty()
+        && !METHODS.contains(&method)
+    {
         let path = ["healthCheck", "active", "http", "method"];
-        faults.leave_out(&path, "Envoy can't check health with CONNECT; use GET");
+        faults.leave_out(
+            &path,
+            format!(
+                "Envoy can't check health with {method}; use one of {}",
+                METHODS.join(", ")
+            ),
+        );
     }
     check
 }

@@ -104,6 +104,10 @@ const BACKEND_MISTAKES: &[(&str, &str)] = &[
         "healthCheck: {active: {type: HTTP, http: {<method: CONNECT,> path: /up}}}",
     ),
     (
+        "healthCheck.active.http.method",
+        "healthCheck: {active: {type: HTTP, http: {<method: HAED,> path: /up}}}",
+    ),
+    (
         "healthCheck.active",
         "healthCheck: {<active: {type: GRPC},> passive: {}}, http1: {enableTrailers: true}",
     ),

@@ -122,6 +122,32 @@ fn client_validation_of_a_plain_http_port_closes_it_only_without_an_https_listen
 }
 
 #[test]
+fn tcp_listener_that_skips_authentication_is_reported_unless_an_allow_list_covers_it() {
+    let tcp = format!("  listeners:\n  - {{name: tcp, protocol: TCP, port: 9000, {ALL}}}");
+    let parent = "parentRefs: [{name: edge, namespace: infra, sectionName: tcp}]";
+    let route = gateway_api(
+        "TCPRoute",
+        "db",
+        &format!("{parent}, rules: [{{backendRefs: [{{name: cart, port: 80}}]}}]"),
+    );
+    for (default, action, is_reported) in [("Allow", "Deny", true), ("Deny", "Allow", false)] {
+        let spec = format!(
+            "extAuth: {{http: {{backendRefs: [{{name: auth, port: 80}}]}}}}, authorization: {{defaultAction: {default}, \
+             rules: [{{action: {action}, principal: {{clientCIDRs: [10.9.0.0/16]}}}}]}}"
+        );
+        let pipeline = pipeline(&[
+            &GATEWAY.replace("  listeners:", &tcp),
+            &checkout(TO_CART),
+            &route,
+            &service("infra", "auth", &[("10.0.0.2", 8080)]),
+            &gateway_policy("SecurityPolicy", &spec),
+        ]);
+        let report = report(&pipeline, "SecurityPolicy", "infra", "gateway");
+        assert_eq!(report.contains("EGX-2239"), is_reported, "{report}");
+    }
+}
+
+#[test]
 fn policy_whose_settings_all_have_no_effect_or_whose_route_is_detached_is_not_in_effect() {
     let ignored = gateway_policy("ClientTrafficPolicy", "tls: {minVersion: '1.3'}");
     let detached = checkout(TO_CART).replace("namespace: infra}", "namespace: infra, sectionName: other}");
