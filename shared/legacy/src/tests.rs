@@ -95,7 +95,8 @@ fn recorded_status_gets_each_cause_of_a_broken_row() {
 #[test]
 fn recorded_graph_gets_its_ports_and_rules() {
     let graph: Graph = from_value(recorded("graph httproute/missing -f manifests.yaml")).unwrap();
-    let (mut ports, mut rules) = (Vec::new(), Vec::new());
+    let mut ports = Vec::new();
+    let mut rules = Vec::new();
     for node in graph.with_links().nodes {
         ports.extend(node.port.map(|port| (port.protocol, port.number)));
         rules.extend(node.rule.map(|rule| (rule, node.matches_everything)));
