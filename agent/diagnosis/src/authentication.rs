@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_ir::protection::{CertificateRequirement, ProtectionKind, Strength, protections_in};
+use gateway_ir::protection::{CertificateRequirement, ProtectionKind, ProtectionStrength, protections_in};
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::tls::TlsConfig;
 use gateway_pipeline::PipelineOutput;
@@ -340,8 +340,8 @@ fn requirement(route: &HttpRoute) -> Option<ProtectionKind> {
 }
 
 /// Whether `kind` asks each client who it is. Anyone can make a certificate that isn't verified.
-fn authenticates_all(kind: ProtectionKind, strength: Strength) -> bool {
-    let is_unverified = kind == ProtectionKind::ClientValidation && strength != Strength::Strict;
+fn authenticates_all(kind: ProtectionKind, strength: ProtectionStrength) -> bool {
+    let is_unverified = kind == ProtectionKind::ClientValidation && strength != ProtectionStrength::Strict;
     kind.role().authenticates() && strength.is_required() && !is_unverified
 }
 

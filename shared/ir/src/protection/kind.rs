@@ -29,13 +29,13 @@ macro_rules! protections {
             }
 
             /// What it checks.
-            pub const fn role(self) -> Role {
-                match self { $(Self::$kind => Role::$role,)+ }
+            pub const fn role(self) -> ProtectionRole {
+                match self { $(Self::$kind => ProtectionRole::$role,)+ }
             }
 
             /// What Envoy has to see to enforce it.
-            pub const fn need(self) -> Need {
-                match self { $(Self::$kind => Need::$need,)+ }
+            pub const fn need(self) -> TargetRequirement {
+                match self { $(Self::$kind => TargetRequirement::$need,)+ }
             }
         }
     };
@@ -82,7 +82,7 @@ protections! {
 
 /// What a protection checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
+pub enum ProtectionRole {
     /// The client's credentials.
     Authentication,
     /// Whatever a service requires, which usually includes credentials.
@@ -99,7 +99,7 @@ pub enum Role {
     BackendIdentity,
 }
 
-impl Role {
+impl ProtectionRole {
     /// Whether it asks who the client is.
     pub const fn authenticates(self) -> bool {
         matches!(self, Self::Authentication | Self::ExternalAuthorization)
@@ -113,7 +113,7 @@ impl Role {
 
 /// How strict the settings of a protection are, from the weakest to the strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Strength {
+pub enum ProtectionStrength {
     /// It refuses nothing, like a rate limit in shadow mode.
     Inert,
     /// An unknown client without credentials can pass, like with an optional JWT or a deny list.
@@ -124,7 +124,7 @@ pub enum Strength {
     Strict,
 }
 
-impl Strength {
+impl ProtectionStrength {
     /// Whether it can refuse anything.
     pub fn can_refuse(self) -> bool {
         self > Self::Inert
@@ -162,7 +162,7 @@ impl Strength {
 
 /// What Envoy has to see to apply a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Need {
+pub enum TargetRequirement {
     /// The traffic of any listener.
     AnyTraffic,
     /// TCP connections.
@@ -175,7 +175,7 @@ pub enum Need {
     Backend,
 }
 
-impl Need {
+impl TargetRequirement {
     /// Whether Envoy sees it at `listener`.
     pub fn is_met_by(self, listener: &Listener) -> bool {
         let protocol = &listener.protocol;

@@ -3,7 +3,7 @@
 use gateway_api::backend::tls::TlsVersion;
 use gateway_api::client_traffic_policy::requests::WithUnderscoresAction;
 
-use super::kind::Strength;
+use super::kind::ProtectionStrength;
 use crate::listener::client_settings::HeaderSettings;
 use crate::listener::http::HttpListener;
 use crate::tls::TlsConfig;
@@ -52,26 +52,29 @@ impl CertificateRequirement {
     /// The requirement of a listener that terminates `tls`.
     pub const fn from_tls(tls: Option<&TlsConfig>) -> Self {
         match client_validation(tls) {
-            Some(Strength::Strict) => Self::Verified,
-            Some(Strength::Lenient) => Self::Any,
-            Some(Strength::Optional | Strength::Inert) | None => Self::Optional,
+            Some(ProtectionStrength::Strict) => Self::Verified,
+            Some(ProtectionStrength::Lenient) => Self::Any,
+            Some(ProtectionStrength::Optional | ProtectionStrength::Inert) | None => Self::Optional,
         }
     }
 }
 
 /// The strength of the client validation of a listener that terminates `tls`; `None` if it has none.
-pub const fn client_validation(tls: Option<&TlsConfig>) -> Option<Strength> {
+pub const fn client_validation(tls: Option<&TlsConfig>) -> Option<ProtectionStrength> {
     let Some(tls) = tls else { return None };
     // With any of these, Envoy rejects a client without a certificate.
     let accepts_any_name = tls.verify_certificate_spki.is_empty()
         && tls.verify_certificate_hash.is_empty()
         && tls.match_typed_subject_alt_names.is_empty();
     match (tls.require_client_certificate, tls.accept_untrusted) {
-        (true, false) => Some(Strength::Strict),
-        (true, true) => Some(Strength::Lenient),
+        (true, false) => Some(ProtectionStrength::Strict),
+        (true, true) => Some(ProtectionStrength::Lenient),
         (false, _) if !tls.client_validation_enabled => None,
-        (false, false) => Some(Strength::strict_unless(accepts_any_name, Strength::Optional)),
-        (false, true) => Some(Strength::Inert),
+        (false, false) => Some(ProtectionStrength::strict_unless(
+            accepts_any_name,
+            ProtectionStrength::Optional,
+        )),
+        (false, true) => Some(ProtectionStrength::Inert),
     }
 }
 

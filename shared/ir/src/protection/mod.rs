@@ -9,7 +9,7 @@ mod listener;
 mod route;
 mod spec;
 
-pub use self::kind::{Need, ProtectionKind, Role, Strength};
+pub use self::kind::{ProtectionKind, ProtectionRole, ProtectionStrength, TargetRequirement};
 pub use self::listener::{CertificateRequirement, UnreadyListener, client_validation};
 pub use self::route::{is_open_beside, lacks_restriction_of, may_be_open};
 pub use self::spec::protections_in;

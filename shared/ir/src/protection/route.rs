@@ -5,7 +5,7 @@
 use gateway_api::raw_object::RawKind;
 use gateway_api::security_policy::authorization::AuthorizationAction;
 
-use super::kind::{ProtectionKind, Role, Strength};
+use super::kind::{ProtectionKind, ProtectionRole, ProtectionStrength};
 use crate::extensions::ext_proc::ExtProc;
 use crate::extensions::lua::Lua;
 use crate::route::http::HttpRoute;
@@ -18,7 +18,7 @@ use crate::traffic::rate_limit::RateLimit;
 
 impl ProtectionKind {
     /// Its strength on `route`; `None` if it isn't set there. Listeners and backends have their own.
-    pub fn on_route(self, route: &HttpRoute) -> Option<Strength> {
+    pub fn on_route(self, route: &HttpRoute) -> Option<ProtectionStrength> {
         let security = || route.security.as_deref();
         let extensions = || route.envoy_extensions.as_deref();
         match self {
@@ -33,7 +33,9 @@ impl ProtectionKind {
             Self::ExtProc => extensions()?.ext_procs.iter().map(processor).max(),
             Self::Wasm => extensions()?.wasms.iter().map(|module| service(module.fail_open)).max(),
             Self::DynamicModule => extensions()?.dynamic_modules.first().map(strict),
-            Self::Authorization => Some(Strength::of_authorization(security()?.authorization.as_ref()?)),
+            Self::Authorization => Some(ProtectionStrength::of_authorization(
+                security()?.authorization.as_ref()?,
+            )),
             Self::ExternalAuthFilter => auth_filters(route),
             Self::LocalRateLimit => Some(limit(route.rate_limit()?.local.as_ref()?.can_refuse())),
             Self::GlobalRateLimit => Some(limit(route.rate_limit()?.global.as_ref()?.can_refuse())),
@@ -77,7 +79,7 @@ impl ProtectionKind {
     }
 }
 
-impl Strength {
+impl ProtectionStrength {
     /// The strength of `authorization`, which TCP and UDP routes can have too.
     pub fn of_authorization(authorization: &Authorization) -> Self {
         let Authorization { rules, default_action } = authorization;
@@ -86,26 +88,26 @@ impl Strength {
     }
 }
 
-const fn strict<T>(_settings: &T) -> Strength {
-    Strength::Strict
+const fn strict<T>(_settings: &T) -> ProtectionStrength {
+    ProtectionStrength::Strict
 }
 
-const fn service(fails_open: bool) -> Strength {
-    Strength::strict_unless(fails_open, Strength::Lenient)
+const fn service(fails_open: bool) -> ProtectionStrength {
+    ProtectionStrength::strict_unless(fails_open, ProtectionStrength::Lenient)
 }
 
-const fn limit(can_refuse: bool) -> Strength {
-    Strength::strict_unless(!can_refuse, Strength::Inert)
+const fn limit(can_refuse: bool) -> ProtectionStrength {
+    ProtectionStrength::strict_unless(!can_refuse, ProtectionStrength::Inert)
 }
 
-const fn jwt(settings: &Jwt) -> Strength {
-    Strength::strict_unless(
+const fn jwt(settings: &Jwt) -> ProtectionStrength {
+    ProtectionStrength::strict_unless(
         settings.allow_missing || settings.allow_missing_or_failed,
-        Strength::Optional,
+        ProtectionStrength::Optional,
     )
 }
 
-fn csrf(settings: &Csrf) -> Strength {
+fn csrf(settings: &Csrf) -> ProtectionStrength {
     let Csrf {
         shadow_fraction,
         additional_origins,
@@ -115,20 +117,20 @@ fn csrf(settings: &Csrf) -> Strength {
         .iter()
         .filter_map(|origin| origin.safe_regex.as_ref());
     let trusts_every_origin = patterns.any(|pattern| pattern.as_str() == ".*");
-    Strength::strict_unless(is_shadowed || trusts_every_origin, Strength::Optional)
+    ProtectionStrength::strict_unless(is_shadowed || trusts_every_origin, ProtectionStrength::Optional)
 }
 
-fn processor(settings: &ExtProc) -> Strength {
+fn processor(settings: &ExtProc) -> ProtectionStrength {
     if settings.shadow_mode == Some(true) {
-        return Strength::Inert;
+        return ProtectionStrength::Inert;
     }
     service(settings.fail_open == Some(true))
 }
 
 /// The filter of a backendRef checks only that backend's share of the requests.
-fn auth_filters(route: &HttpRoute) -> Option<Strength> {
+fn auth_filters(route: &HttpRoute) -> Option<ProtectionStrength> {
     if !route.external_auth.is_empty() {
-        return Some(Strength::Strict);
+        return Some(ProtectionStrength::Strict);
     }
     let checked = route
         .backend_filters()
@@ -139,11 +141,14 @@ fn auth_filters(route: &HttpRoute) -> Option<Strength> {
     }
     let destination = route.destination.as_ref()?;
     let backends = destination.settings.len() + destination.backend_cluster_refs.len();
-    Some(Strength::strict_unless(checked < backends, Strength::Optional))
+    Some(ProtectionStrength::strict_unless(
+        checked < backends,
+        ProtectionStrength::Optional,
+    ))
 }
 
 /// The kinds on `route` that decide which clients have access, and refuse some.
-fn restrictions(route: &HttpRoute) -> impl Iterator<Item = (ProtectionKind, Strength)> {
+fn restrictions(route: &HttpRoute) -> impl Iterator<Item = (ProtectionKind, ProtectionStrength)> {
     let kinds = ProtectionKind::ALL.iter().filter(|kind| kind.role().restricts_access());
     let present = kinds.filter_map(|&kind| Some((kind, kind.on_route(route)?)));
     present.filter(|(_, strength)| strength.can_refuse())
@@ -153,16 +158,19 @@ fn restrictions(route: &HttpRoute) -> impl Iterator<Item = (ProtectionKind, Stre
 /// that allows everyone declares a route as public, so that one isn't open by mistake.
 pub fn may_be_open(route: &HttpRoute) -> bool {
     let forwards = route.direct_response.is_none() && route.redirect.is_none();
-    let is_public = ProtectionKind::Authorization.on_route(route) == Some(Strength::Inert);
+    let is_public = ProtectionKind::Authorization.on_route(route) == Some(ProtectionStrength::Inert);
     forwards && !is_public && !restrictions(route).any(|(_, strength)| strength.is_required())
 }
 
 /// Whether `route` [`may_be_open`], and has no extension that may authenticate its requests in the place of what
 /// `protected` has.
 pub fn is_open_beside(route: &HttpRoute, protected: &HttpRoute) -> bool {
-    let mut extensions = ProtectionKind::ALL.iter().filter(|kind| kind.role() == Role::Extension);
-    let has_own_extension = extensions
-        .any(|kind| kind.on_route(route).is_some_and(Strength::can_refuse) && !kind.is_alike(route, protected));
+    let mut extensions = ProtectionKind::ALL
+        .iter()
+        .filter(|kind| kind.role() == ProtectionRole::Extension);
+    let has_own_extension = extensions.any(|kind| {
+        kind.on_route(route).is_some_and(ProtectionStrength::can_refuse) && !kind.is_alike(route, protected)
+    });
     let has_own_filter = !route.extension_refs.is_empty() && route.extension_refs != protected.extension_refs;
     may_be_open(route) && !has_own_extension && !has_own_filter
 }
@@ -239,7 +247,10 @@ impl HttpRoute {
 impl SecurityFeatures {
     /// Whether it refuses a request without a valid JWT.
     pub fn requires_token(&self) -> bool {
-        self.jwt.as_deref().map(jwt).is_some_and(Strength::is_required)
+        self.jwt
+            .as_deref()
+            .map(jwt)
+            .is_some_and(ProtectionStrength::is_required)
     }
 }
 

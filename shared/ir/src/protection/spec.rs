@@ -3,10 +3,10 @@
 use gateway_api::raw_object::RawKind;
 use serde_json::Value;
 
-use super::kind::{ProtectionKind, Strength};
+use super::kind::{ProtectionKind, ProtectionStrength};
 
 /// The protections in the `spec` of a policy of kind `policy`, in the order of their table.
-pub fn protections_in(policy: RawKind, spec: &Value) -> impl Iterator<Item = (ProtectionKind, Strength)> {
+pub fn protections_in(policy: RawKind, spec: &Value) -> impl Iterator<Item = (ProtectionKind, ProtectionStrength)> {
     let of_policy = ProtectionKind::ALL
         .iter()
         .filter(move |kind| kind.policy() == Some(policy));
@@ -15,7 +15,7 @@ pub fn protections_in(policy: RawKind, spec: &Value) -> impl Iterator<Item = (Pr
 
 impl ProtectionKind {
     /// Its strength in the `spec` of a policy of its kind; `None` if it isn't set.
-    pub fn in_spec(self, spec: &Value) -> Option<Strength> {
+    pub fn in_spec(self, spec: &Value) -> Option<ProtectionStrength> {
         let settings = self.field().split('.').try_fold(spec, Value::get)?;
         if settings.is_null() || settings.as_array().is_some_and(Vec::is_empty) {
             return None;
@@ -27,19 +27,22 @@ impl ProtectionKind {
             | Self::Oidc
             | Self::Lua
             | Self::DynamicModule
-            | Self::BackendTls => Some(Strength::Strict),
+            | Self::BackendTls => Some(ProtectionStrength::Strict),
             Self::ClientValidation => Some(client_validation(settings)),
             Self::Csrf => Some(csrf(settings)),
             Self::ExtAuth => Some(service(settings)),
             Self::Jwt => {
                 let is_optional = is_true(settings, "optional") || is_true(settings, "failOpen");
-                Some(Strength::strict_unless(is_optional, Strength::Optional))
+                Some(ProtectionStrength::strict_unless(
+                    is_optional,
+                    ProtectionStrength::Optional,
+                ))
             }
             Self::ExtProc | Self::Wasm => items(Some(settings)).iter().map(service).max(),
             Self::Authorization => {
                 let rules = items(settings.get("rules")).iter();
                 let allows = rules.map(|rule| text(rule, "action") == Some("Allow"));
-                Some(Strength::of_rules(
+                Some(ProtectionStrength::of_rules(
                     text(settings, "defaultAction") == Some("Allow"),
                     allows,
                 ))
@@ -51,10 +54,10 @@ impl ProtectionKind {
     }
 }
 
-fn client_validation(settings: &Value) -> Strength {
+fn client_validation(settings: &Value) -> ProtectionStrength {
     let is_optional = match text(settings, "mode") {
-        Some("Request") => return Strength::Inert,
-        Some("RequireAny") => return Strength::Lenient,
+        Some("Request") => return ProtectionStrength::Inert,
+        Some("RequireAny") => return ProtectionStrength::Lenient,
         Some(mode) => mode == "VerifyIfGiven",
         None => is_true(settings, "optional"),
     };
@@ -64,28 +67,28 @@ fn client_validation(settings: &Value) -> Strength {
         lists.extend(names.values().map(Some));
     }
     let accepts_any_name = lists.into_iter().all(|list| items(list).is_empty());
-    Strength::strict_unless(is_optional && accepts_any_name, Strength::Optional)
+    ProtectionStrength::strict_unless(is_optional && accepts_any_name, ProtectionStrength::Optional)
 }
 
-fn csrf(settings: &Value) -> Strength {
+fn csrf(settings: &Value) -> ProtectionStrength {
     let shadowed = settings.pointer("/shadowFraction/numerator").and_then(Value::as_u64);
     let mut origins = items(settings.get("additionalOrigins"))
         .iter()
         .filter_map(Value::as_str);
     let trusts_every_origin = origins.any(|origin| origin == "*" || origin.ends_with("://*"));
-    Strength::strict_unless(shadowed > Some(0) || trusts_every_origin, Strength::Optional)
+    ProtectionStrength::strict_unless(shadowed > Some(0) || trusts_every_origin, ProtectionStrength::Optional)
 }
 
 /// The strength of an authorization service, an external processor or a Wasm module.
-fn service(settings: &Value) -> Strength {
+fn service(settings: &Value) -> ProtectionStrength {
     if is_true(settings, "shadowMode") {
-        return Strength::Inert;
+        return ProtectionStrength::Inert;
     }
-    Strength::strict_unless(is_true(settings, "failOpen"), Strength::Lenient)
+    ProtectionStrength::strict_unless(is_true(settings, "failOpen"), ProtectionStrength::Lenient)
 }
 
-fn rate_limit(rule: &Value) -> Strength {
-    Strength::strict_unless(is_true(rule, "shadowMode"), Strength::Inert)
+fn rate_limit(rule: &Value) -> ProtectionStrength {
+    ProtectionStrength::strict_unless(is_true(rule, "shadowMode"), ProtectionStrength::Inert)
 }
 
 fn is_true(object: &Value, field: &str) -> bool {

@@ -6,7 +6,7 @@ use crate::values::regular_expression::literal_prefix;
 
 /// Whether a request satisfies two matches. A guard treats [`Self::Possible`] as an overlap, and a finding doesn't.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Overlap {
+pub enum MatchOverlap {
     /// None does.
     Never,
     /// That depends on a regular expression.
@@ -15,7 +15,7 @@ pub enum Overlap {
     Certain,
 }
 
-impl Overlap {
+impl MatchOverlap {
     /// The overlap of all matches of two routes.
     pub fn of(one: &HttpRoute, other: &HttpRoute) -> Self {
         let conditions = Self::of_conditions(one, other);
@@ -98,35 +98,35 @@ fn literal(path_match: &StringMatch) -> Option<&str> {
     path_match.exact.as_deref().or(path_match.prefix.as_deref())
 }
 
-fn takes_path(path_match: &StringMatch, path: &str) -> Overlap {
+fn takes_path(path_match: &StringMatch, path: &str) -> MatchOverlap {
     match &path_match.prefix {
-        Some(prefix) => Overlap::from_answer(Some(has_path_prefix(path, prefix))),
+        Some(prefix) => MatchOverlap::from_answer(Some(has_path_prefix(path, prefix))),
         None => takes_value(path_match, path),
     }
 }
 
 /// Whether the regular expression of `path_match` matches a path with `prefix`.
-fn takes_path_below(path_match: &StringMatch, prefix: &str) -> Overlap {
+fn takes_path_below(path_match: &StringMatch, prefix: &str) -> MatchOverlap {
     let Some(expression) = &path_match.safe_regex else {
-        return Overlap::Possible;
+        return MatchOverlap::Possible;
     };
     let prefix = prefix.trim_end_matches('/');
     let below = format!("{prefix}/");
     let beginning = literal_prefix(expression.as_str());
     if prefix.is_empty() || beginning.starts_with(&below) {
-        return Overlap::Certain;
+        return MatchOverlap::Certain;
     }
     if !below.starts_with(beginning) {
-        return Overlap::Never;
+        return MatchOverlap::Never;
     }
     let samples = [prefix, &format!("{below}a")];
     if samples.iter().any(|path| expression.matches_whole(path) == Some(true)) {
-        return Overlap::Certain;
+        return MatchOverlap::Certain;
     }
-    Overlap::Possible
+    MatchOverlap::Possible
 }
 
-fn takes_value(condition: &StringMatch, value: &str) -> Overlap {
+fn takes_value(condition: &StringMatch, value: &str) -> MatchOverlap {
     let StringMatch {
         name: _,
         exact,
@@ -145,5 +145,5 @@ fn takes_value(condition: &StringMatch, value: &str) -> Overlap {
         (.., Some(expression)) => expression.matches_whole(value),
         (None, None, None, None) => None,
     };
-    Overlap::from_answer(matches)
+    MatchOverlap::from_answer(matches)
 }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use gateway_api::raw_object::RawKind;
 use gateway_ir::destination::DestinationSetting;
-use gateway_ir::protection::{ProtectionKind, Role, Strength, client_validation};
+use gateway_ir::protection::{ProtectionKind, ProtectionRole, ProtectionStrength, client_validation};
 use gateway_ir::route::http::HttpRoute;
 use serde::{Deserialize, Serialize};
 
@@ -47,10 +47,10 @@ impl Protection {
     const fn from_kind(kind: ProtectionKind) -> Self {
         match (kind, kind.role()) {
             (ProtectionKind::ClientValidation, _) => Self::ClientCertificate,
-            (_, Role::Authentication) => Self::Authentication,
-            (_, Role::Authorization | Role::ExternalAuthorization) => Self::Authorization,
-            (_, Role::BackendIdentity) => Self::BackendTls,
-            (_, Role::Origin | Role::Extension | Role::Limit) => Self::Other,
+            (_, ProtectionRole::Authentication) => Self::Authentication,
+            (_, ProtectionRole::Authorization | ProtectionRole::ExternalAuthorization) => Self::Authorization,
+            (_, ProtectionRole::BackendIdentity) => Self::BackendTls,
+            (_, ProtectionRole::Origin | ProtectionRole::Extension | ProtectionRole::Limit) => Self::Other,
         }
     }
 }
@@ -63,10 +63,10 @@ fn in_order(mut found: Vec<Protection>) -> Vec<Protection> {
 }
 
 /// The strength of `kind` for the requests or connections of `served`.
-fn strength(kind: ProtectionKind, served: &ServedMatch<'_>) -> Option<Strength> {
+fn strength(kind: ProtectionKind, served: &ServedMatch<'_>) -> Option<ProtectionStrength> {
     match kind {
         ProtectionKind::ClientValidation => client_validation(served.terminated_tls()),
-        ProtectionKind::Authorization => served.authorization().map(Strength::of_authorization),
+        ProtectionKind::Authorization => served.authorization().map(ProtectionStrength::of_authorization),
         _ => kind.on_route(served.http()?),
     }
 }
@@ -80,9 +80,9 @@ pub(super) fn required(served: &ServedMatch<'_>) -> Vec<Protection> {
     for &kind in ProtectionKind::ALL.iter().filter(|kind| kind.role().restricts_access()) {
         let least = match kind {
             // Anyone can make a certificate that isn't verified.
-            ProtectionKind::ClientValidation => Strength::Strict,
-            ProtectionKind::Authorization => Strength::Optional,
-            _ => Strength::Lenient,
+            ProtectionKind::ClientValidation => ProtectionStrength::Strict,
+            ProtectionKind::Authorization => ProtectionStrength::Optional,
+            _ => ProtectionStrength::Lenient,
         };
         if strength(kind, served) >= Some(least) {
             required.push(Protection::from_kind(kind));

@@ -9,7 +9,7 @@ use gateway_findings::report::ReportedObject;
 use gateway_ir::destination::{DestinationSetting, RouteDestination};
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
-use gateway_ir::route::overlap::{Overlap, have_same_matches};
+use gateway_ir::route::overlap::{MatchOverlap, have_same_matches};
 use gateway_ir::route::string_match::StringMatch;
 use gateway_ir::security::authorization::Authorization;
 use gateway_ir::tls::TlsConfig;
@@ -283,7 +283,7 @@ impl<'a> ServedMatch<'a> {
     /// Whether a request may satisfy both, apart from its host and port.
     pub(super) fn may_overlap(&self, other: &Self) -> bool {
         match (self.http(), other.http()) {
-            (Some(route), Some(other)) => Overlap::of(route, other) != Overlap::Never,
+            (Some(route), Some(other)) => MatchOverlap::of(route, other) != MatchOverlap::Never,
             _ => true,
         }
     }

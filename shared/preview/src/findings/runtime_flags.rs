@@ -9,7 +9,7 @@ use gateway_findings::catalogue::{HOST_FALLS_THROUGH, MATCH_ORDER_DIFFERS};
 use gateway_findings::problem::Problem;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
-use gateway_ir::route::overlap::Overlap;
+use gateway_ir::route::overlap::MatchOverlap;
 use gateway_ir::route::string_match::StringMatch;
 use gateway_ir::xds::Xds;
 use gateway_reports::facts::ExplainContext;
@@ -148,7 +148,7 @@ impl<'a> RuleMatch<'a> {
     /// Whether `other` belongs to another rule, and one request may meet the conditions of both.
     fn competes_with(&self, other: &Self) -> bool {
         let is_same_rule = std::ptr::eq(self.route, other.route) && self.rule == other.rule;
-        !is_same_rule && Overlap::of(self.ir, other.ir) != Overlap::Never
+        !is_same_rule && MatchOverlap::of(self.ir, other.ir) != MatchOverlap::Never
     }
 }
 

@@ -11,7 +11,7 @@ use gateway_findings::fix::proposal::ProposedFix;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
-use gateway_ir::protection::{Need, Strength, client_validation, may_be_open};
+use gateway_ir::protection::{ProtectionStrength, TargetRequirement, client_validation, may_be_open};
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::authorization::Authorization;
 use gateway_translate::decision::RouteKind;
@@ -29,10 +29,10 @@ use crate::subjects::effective_policies::ids_covering_listener;
 const MAX_NAMED: usize = 3;
 
 /// The fields of each kind of policy that need something of their target. Protections have their own table.
-const SETTINGS: &[(RawKind, Need, &[&str])] = &[
+const SETTINGS: &[(RawKind, TargetRequirement, &[&str])] = &[
     (
         RawKind::BackendTrafficPolicy,
-        Need::Requests,
+        TargetRequirement::Requests,
         &[
             "admissionControl",
             "bandwidthLimit",
@@ -53,7 +53,7 @@ const SETTINGS: &[(RawKind, Need, &[&str])] = &[
     ),
     (
         RawKind::BackendTrafficPolicy,
-        Need::TcpConnections,
+        TargetRequirement::TcpConnections,
         &[
             "circuitBreaker",
             "connection",
@@ -65,7 +65,7 @@ const SETTINGS: &[(RawKind, Need, &[&str])] = &[
     ),
     (
         RawKind::ClientTrafficPolicy,
-        Need::Requests,
+        TargetRequirement::Requests,
         &[
             "clientIPDetection",
             "grpc",
@@ -78,10 +78,14 @@ const SETTINGS: &[(RawKind, Need, &[&str])] = &[
             "timeout.http",
         ],
     ),
-    (RawKind::ClientTrafficPolicy, Need::TerminatedTls, &["http3", "tls"]),
     (
         RawKind::ClientTrafficPolicy,
-        Need::TcpConnections,
+        TargetRequirement::TerminatedTls,
+        &["http3", "tls"],
+    ),
+    (
+        RawKind::ClientTrafficPolicy,
+        TargetRequirement::TcpConnections,
         &[
             "connection",
             "enableProxyProtocol",
@@ -90,18 +94,18 @@ const SETTINGS: &[(RawKind, Need, &[&str])] = &[
             "timeout.tcp",
         ],
     ),
-    (RawKind::SecurityPolicy, Need::Requests, &["cors"]),
+    (RawKind::SecurityPolicy, TargetRequirement::Requests, &["cors"]),
 ];
 
 /// What a policy is attached to.
 #[derive(Default)]
-pub(crate) struct Targets<'c> {
+pub(crate) struct PolicyTargets<'c> {
     pub(crate) listeners: Vec<(&'c GatewayContext, &'c ListenerContext)>,
     /// The kinds of its other targets.
     pub(crate) others: BTreeSet<TargetKind>,
 }
 
-impl<'c> Targets<'c> {
+impl<'c> PolicyTargets<'c> {
     pub(crate) fn of(context: &ExplainContext<'c>, policy: &RawObject) -> Self {
         let ancestors = PolicyAncestors {
             resources: &context.outcome.resources,
@@ -151,9 +155,9 @@ impl<'c> Targets<'c> {
     }
 
     /// Whether there are targets, and none meets `need`.
-    fn all_lack(&self, need: Need) -> bool {
+    fn all_lack(&self, need: TargetRequirement) -> bool {
         let lacks = |kind: &TargetKind| match kind {
-            TargetKind::TcpRoute | TargetKind::TlsRoute => need == Need::Requests,
+            TargetKind::TcpRoute | TargetKind::TlsRoute => need == TargetRequirement::Requests,
             TargetKind::UdpRoute => true,
             _ => false,
         };
@@ -168,7 +172,7 @@ impl<'c> Targets<'c> {
 
 /// A problem for each setting of `policy` that none of its targets can use, and for each protection that only some can.
 pub(super) fn problems(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObject) -> Vec<Problem> {
-    let targets = Targets::of(context, policy);
+    let targets = PolicyTargets::of(context, policy);
     let mut problems = Vec::new();
     for &(kind, need, fields) in SETTINGS {
         if kind == policy.id.kind && targets.all_lack(need) {
@@ -182,7 +186,11 @@ pub(super) fn problems(context: &ExplainContext<'_>, subject: &ReportedObject, p
         // The Gateway API limits it to TCP, so it closes no UDPRoute.
         let mut users = context.outcome.translation.policies.deciders_of(&policy.id).peekable();
         if users.peek().is_some() && users.all(|user| matches!(user, Decider::Route(id) if id.kind == RouteKind::Udp)) {
-            problems.push(no_effect_problem(subject, "validation", Need::TcpConnections));
+            problems.push(no_effect_problem(
+                subject,
+                "validation",
+                TargetRequirement::TcpConnections,
+            ));
         }
         return problems;
     }
@@ -246,8 +254,8 @@ pub(crate) fn frontend_problem(context: &ExplainContext<'_>, gateway: &GatewayCo
 fn forwards_unchecked(context: &ExplainContext<'_>, gateway: &GatewayContext, listener: &ListenerContext) -> bool {
     let is_open = |route: &HttpRoute| may_be_open(route) && !is_acme_challenge(route);
     let is_open_layer4 = |authorization: Option<&Authorization>| {
-        let strength = authorization.map(Strength::of_authorization);
-        listener.closing_routes.is_empty() && !strength.is_some_and(Strength::is_required)
+        let strength = authorization.map(ProtectionStrength::of_authorization);
+        listener.closing_routes.is_empty() && !strength.is_some_and(ProtectionStrength::is_required)
     };
     let ir_key = &gateway.ir_key;
     if let Some(http) = context.http_listener(ir_key, &listener.ir_name) {
@@ -295,7 +303,7 @@ fn skipping_problem<'l>(
     Some(problem.at(path).fix(PROTECTION_SKIPS_LISTENER.fix))
 }
 
-fn no_effect_problem(subject: &ReportedObject, field: &str, need: Need) -> Problem {
+fn no_effect_problem(subject: &ReportedObject, field: &str, need: TargetRequirement) -> Problem {
     let path = format!("spec.{field}");
     let ability = need.ability();
     let cause = format!("{path} has no effect: no target of the policy {ability}");

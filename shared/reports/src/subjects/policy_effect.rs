@@ -13,7 +13,7 @@ use gateway_translate::status::policies::decisions;
 use serde_json::Value;
 
 use super::effective_policies::{ATTACHMENT_FIELDS, ids_covering_listener};
-use crate::checks::targets::Targets;
+use crate::checks::targets::PolicyTargets;
 use crate::facts::ExplainContext;
 use crate::layers::intermediate::policy_fault::diagnostic_problem;
 
@@ -89,7 +89,7 @@ pub(super) fn is_unused(context: &ExplainContext<'_>, policy: &RawObject) -> boo
             return false;
         }
     }
-    let Targets { listeners, others: _ } = Targets::of(context, policy);
+    let PolicyTargets { listeners, others: _ } = PolicyTargets::of(context, policy);
     !listeners.iter().any(|(gateway, listener)| {
         // The ClientTrafficPolicy of a Gateway also limits those of its tenants.
         let is_of_tenant = listener.parent.key.namespace != policy.id.key.namespace;

@@ -9,7 +9,7 @@ use gateway_findings::fix::proposal::ProposedFix;
 use gateway_findings::problem::Problem;
 use gateway_findings::report::ReportedObject;
 use gateway_findings::words::list;
-use gateway_ir::protection::{ProtectionKind, Role, Strength};
+use gateway_ir::protection::{ProtectionKind, ProtectionRole, ProtectionStrength};
 use serde_json::Value;
 
 use super::causes::denial::Denial;
@@ -59,10 +59,9 @@ fn denial(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Option<Denial> {
 
 /// The only setting of `rule` that denies requests with `status`. The history keeps no details.
 fn likely_denial(rule: &ServedRule<'_>, status: u16) -> Option<Denial> {
-    let mut kinds = ProtectionKind::ALL
-        .iter()
-        .copied()
-        .filter(|kind| kind.on_route(rule.ir).is_some_and(Strength::can_refuse) && may_deny_with(*kind, status));
+    let mut kinds = ProtectionKind::ALL.iter().copied().filter(|kind| {
+        kind.on_route(rule.ir).is_some_and(ProtectionStrength::can_refuse) && may_deny_with(*kind, status)
+    });
     let kind = kinds.next().filter(|kind| kind.policy() == Some(SecurityPolicy))?;
     if kinds.next().is_some() {
         return None;
@@ -86,10 +85,10 @@ fn likely_denial(rule: &ServedRule<'_>, status: u16) -> Option<Denial> {
 fn may_deny_with(kind: ProtectionKind, status: u16) -> bool {
     match kind.role() {
         // A token for another audience gets 403.
-        Role::Authentication => status != 403 || kind == ProtectionKind::Jwt,
-        Role::Authorization | Role::Origin => status == 403,
-        Role::ExternalAuthorization | Role::Extension => true,
-        Role::Limit | Role::BackendIdentity => false,
+        ProtectionRole::Authentication => status != 403 || kind == ProtectionKind::Jwt,
+        ProtectionRole::Authorization | ProtectionRole::Origin => status == 403,
+        ProtectionRole::ExternalAuthorization | ProtectionRole::Extension => true,
+        ProtectionRole::Limit | ProtectionRole::BackendIdentity => false,
     }
 }
 

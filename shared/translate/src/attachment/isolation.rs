@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use gateway_api::status;
 use gateway_ir::listener::isolation::{UnroutedHostname, UnroutedHostnames};
-use gateway_ir::protection::Need;
+use gateway_ir::protection::TargetRequirement;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::xds::Xds;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -82,7 +82,7 @@ pub fn unrouted_hostnames(fleet: &Fleet, xds: &Xds) -> UnroutedHostnames {
 fn lacks_certificate(listener: &ListenerContext) -> bool {
     !listener.ready
         && !status::is_true(&listener.conditions, "ResolvedRefs")
-        && Need::TerminatedTls.is_met_by(&listener.listener)
+        && TargetRequirement::TerminatedTls.is_met_by(&listener.listener)
 }
 
 /// Removes from each wildcard listener the routes for the hostname of a protected listener that isn't ready. Attachment

@@ -3,7 +3,7 @@
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::kubernetes::metadata::Object as _;
 use gateway_api::raw_object::TargetKind;
-use gateway_ir::protection::Need;
+use gateway_ir::protection::TargetRequirement;
 
 use crate::backends::references::ResolvedBackend;
 use crate::backends::referrer::Referrer;
@@ -36,7 +36,7 @@ pub(super) fn check(
             Some(WrongTarget { fault, closing }) => (fault, closing.is_some()),
             None => match unenforceable(
                 policy,
-                |need| need == Need::Backend,
+                |need| need == TargetRequirement::Backend,
                 || format!("{} {key}", kind.names().1),
             ) {
                 Some(fault) if names_kind(policy, kind) => (fault, true),

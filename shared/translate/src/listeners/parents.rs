@@ -4,7 +4,7 @@ use gateway_api::diagnostic::Diagnostic;
 use gateway_api::gateway_api::gateway::listener::Listener;
 use gateway_api::kubernetes::metadata::{Object, ObjectMeta};
 use gateway_api::raw_object::RawObject;
-use gateway_ir::protection::Need;
+use gateway_ir::protection::TargetRequirement;
 
 use super::allowed_routes;
 use super::candidate::GatewayInput;
@@ -70,7 +70,7 @@ impl<'a> ListenerParent<'a> {
     /// The listeners of ListenerSets make no difference, so a tenant can't close the Gateway by removing one.
     pub(crate) fn unenforceable(&self, policy: &RawObject, section: Option<&str>) -> Option<Diagnostic> {
         let Some(section) = section else {
-            let is_met = |need: Need| {
+            let is_met = |need: TargetRequirement| {
                 self.allows_listener_sets || self.listeners.iter().any(|listener| need.is_met_by(listener))
             };
             return placement::unenforceable(policy, is_met, || format!("{}, which has none", self.name));

@@ -4,7 +4,7 @@
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::raw_object::{RawKind, RawObject, TargetKind};
-use gateway_ir::protection::{Need, ProtectionKind, protections_in};
+use gateway_ir::protection::{ProtectionKind, TargetRequirement, protections_in};
 use serde_json::Value;
 
 use crate::policies::attachment::spec::{INVALID, fault};
@@ -87,7 +87,7 @@ pub fn protections(policy: &RawObject) -> impl Iterator<Item = ProtectionKind> {
 /// The fault for the first protection of `policy` whose need its target doesn't meet. `target` names that in the message.
 pub(crate) fn unenforceable(
     policy: &RawObject,
-    is_met: impl Fn(Need) -> bool,
+    is_met: impl Fn(TargetRequirement) -> bool,
     target: impl FnOnce() -> String,
 ) -> Option<Diagnostic> {
     let kind = protections(policy).find(|kind| !is_met(kind.need()))?;

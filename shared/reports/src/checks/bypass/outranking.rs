@@ -9,7 +9,7 @@ use gateway_findings::problem::Problem;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::protection::{is_open_beside, lacks_restriction_of, may_be_open};
 use gateway_ir::route::http::HttpRoute;
-use gateway_ir::route::overlap::{Overlap, literal_path};
+use gateway_ir::route::overlap::{MatchOverlap, literal_path};
 use gateway_ir::route::string_match::StringMatch;
 use gateway_translate::routes::rules::rule_of;
 
@@ -49,7 +49,7 @@ pub fn way_around(open: &ConditionalRoutes, protected: &HttpRoute, rank: usize) 
             && is_open_beside(route, protected)
             && lacks_restriction_of(route, protected)
             && let Some(Condition { kind, matched }) = added.next()
-            && Overlap::of(route, protected) == Overlap::Certain
+            && MatchOverlap::of(route, protected) == MatchOverlap::Certain
         {
             // Whoever reads the text may not be allowed to read another Route.
             return Some(match rule_of(&route.name) {

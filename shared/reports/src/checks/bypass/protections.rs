@@ -2,7 +2,7 @@
 //!
 //! Other values for the same check, such as another issuer, address range or limit, are a deliberate override.
 
-use gateway_ir::protection::{ProtectionKind, Role, Strength, client_validation};
+use gateway_ir::protection::{ProtectionKind, ProtectionRole, ProtectionStrength, client_validation};
 use gateway_ir::tls::TlsConfig;
 use serde_json::{Value, json};
 
@@ -109,9 +109,10 @@ pub(super) fn of_spec(spec: &Value) -> Vec<SecurityCheck> {
 }
 
 /// Adds the strict mode of `kind`, and the items of its list.
-fn add_parts(kind: ProtectionKind, strength: Strength, spec: &Value, checks: &mut Vec<SecurityCheck>) {
+fn add_parts(kind: ProtectionKind, strength: ProtectionStrength, spec: &Value, checks: &mut Vec<SecurityCheck>) {
     let field = kind.field();
-    let strict_mode = |name, remedy| (strength == Strength::Strict).then(|| SecurityCheck::mode(field, name, remedy));
+    let strict_mode =
+        |name, remedy| (strength == ProtectionStrength::Strict).then(|| SecurityCheck::mode(field, name, remedy));
     let parts = match kind {
         ProtectionKind::Jwt => Vec::from_iter(strict_mode(
             "requirement of a valid JWT",
@@ -170,13 +171,15 @@ pub(super) fn of_listener(tls: &TlsConfig) -> Vec<SecurityCheck> {
 
 /// Whether `spec` has an `authorization` that denies nothing.
 pub(super) fn authorizes_everyone(spec: &Value) -> bool {
-    ProtectionKind::Authorization.in_spec(spec) == Some(Strength::Inert)
+    ProtectionKind::Authorization.in_spec(spec) == Some(ProtectionStrength::Inert)
 }
 
 /// Whether `spec` has a protection that may decide which clients have access.
 pub(super) fn restricts_access(spec: &Value) -> bool {
-    let mut kinds = ProtectionKind::ALL.iter().filter(|kind| kind.role() != Role::Origin);
-    kinds.any(|kind| kind.in_spec(spec).is_some_and(Strength::can_refuse))
+    let mut kinds = ProtectionKind::ALL
+        .iter()
+        .filter(|kind| kind.role() != ProtectionRole::Origin);
+    kinds.any(|kind| kind.in_spec(spec).is_some_and(ProtectionStrength::can_refuse))
 }
 
 /// Whether `spec` has an `authorization` that allows nothing.
@@ -259,7 +262,7 @@ fn extensions(spec: &Value, kind: ProtectionKind, identifying: [&str; 2]) -> Vec
 }
 
 /// The parts of a client validation. `restrictions` are the fields that reject some certificates of the CA.
-fn certificate_checks(strength: Strength, restrictions: &[&'static str]) -> Vec<SecurityCheck> {
+fn certificate_checks(strength: ProtectionStrength, restrictions: &[&'static str]) -> Vec<SecurityCheck> {
     let remedy = "set `tls.clientValidation.mode: RequireAndVerify`";
     let mut checks = Vec::new();
     if strength.is_required() {
@@ -267,7 +270,7 @@ fn certificate_checks(strength: Strength, restrictions: &[&'static str]) -> Vec<
         checks.push(SecurityCheck::mode(CLIENT_VALIDATION, name, remedy));
     }
     // The lenient mode trusts any certificate.
-    if strength != Strength::Lenient {
+    if strength != ProtectionStrength::Lenient {
         let name = "verification of client certificates";
         checks.push(SecurityCheck::mode(CLIENT_VALIDATION, name, remedy));
         checks.extend(restrictions.iter().copied().map(SecurityCheck::whole));

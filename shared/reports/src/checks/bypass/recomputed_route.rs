@@ -7,7 +7,7 @@ use gateway_api::raw_object::RawKind::{EnvoyExtensionPolicy, SecurityPolicy};
 use gateway_findings::catalogue::RECOMPUTED_ROUTE_REFUSED;
 use gateway_findings::problem::Problem;
 use gateway_ir::route::http::HttpRoute;
-use gateway_ir::route::overlap::Overlap;
+use gateway_ir::route::overlap::MatchOverlap;
 use gateway_xds::skipped_protections;
 
 use crate::traffic::rule::{ServedRule, Setting};
@@ -45,7 +45,7 @@ pub(crate) fn problems(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Problem> {
         let Some(header) = headers.find(|header| recomputes_with(first, header)) else {
             continue;
         };
-        if Overlap::of_paths(first, rule.ir) != Overlap::Certain {
+        if MatchOverlap::of_paths(first, rule.ir) != MatchOverlap::Certain {
             continue;
         }
         for field in skipped_protections(first, rule.ir, &xds.filter_order) {

@@ -9,7 +9,7 @@ use gateway_api::envoy_proxy::RoutingType;
 use gateway_api::kubernetes::labels::Labels;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{RawKind, RawObject, TargetKind};
-use gateway_ir::protection::Need;
+use gateway_ir::protection::TargetRequirement;
 
 use crate::budget::large_policies::{MANY_TARGETS, PolicyUse};
 use crate::decision::{ClosedRule, RouteKind};
@@ -252,7 +252,7 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
             .view
             .shared_policy(key, || apply(self.view, context, policy, parent_policy));
         self.view.meter().charge_policy(&policy.id, applied.measure());
-        let is_met = |need| self.kind.is_http() || need != Need::Requests;
+        let is_met = |need| self.kind.is_http() || need != TargetRequirement::Requests;
         if let Some(fault) = unenforceable(policy, is_met, || format!("{} {}", self.kind.kind(), self.key)) {
             applied.close_all_routes(fault);
         }

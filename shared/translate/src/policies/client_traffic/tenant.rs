@@ -5,7 +5,7 @@ use gateway_api::backend::tls::TlsVersion;
 use gateway_api::client_traffic_policy::ClientTrafficPolicySpec;
 use gateway_api::client_traffic_policy::tls::ClientTlsSettings;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
-use gateway_ir::protection::{Strength, client_validation};
+use gateway_ir::protection::{ProtectionStrength, client_validation};
 use gateway_ir::tls::TlsConfig;
 
 use super::connection::proxy_protocol;
@@ -121,7 +121,7 @@ const fn has_pins(tls: &TlsConfig) -> bool {
 
 /// Whether Envoy rejects clients without a certificate.
 fn requires_certificate(tls: &TlsConfig) -> bool {
-    client_validation(Some(tls)).is_some_and(Strength::is_required)
+    client_validation(Some(tls)).is_some_and(ProtectionStrength::is_required)
 }
 
 /// Whether `config` rejects every client that `baseline` rejects.

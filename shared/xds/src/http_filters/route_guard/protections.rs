@@ -7,7 +7,7 @@ use std::sync::{Arc, LazyLock};
 
 use gateway_api::names::hash;
 use gateway_ir::destination::RouteDestination;
-use gateway_ir::protection::{FINGERPRINT_PREFIX, ProtectionKind, Role, Strength};
+use gateway_ir::protection::{FINGERPRINT_PREFIX, ProtectionKind, ProtectionRole, ProtectionStrength};
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::traffic::rate_limit::RateLimit;
 use serde::Serialize;
@@ -86,7 +86,10 @@ impl Protection {
                 let mut providers = jwt.into_iter().flat_map(|jwt| &jwt.providers);
                 providers.any(|provider| provider.recompute_route == Some(true))
             }
-            kind => kind.role() == Role::Extension && kind.on_route(route).is_some_and(Strength::can_refuse),
+            kind => {
+                kind.role() == ProtectionRole::Extension
+                    && kind.on_route(route).is_some_and(ProtectionStrength::can_refuse)
+            }
         }
     }
 

@@ -1,7 +1,7 @@
 //! The one definition of protections and of overlapping matches, and the findings that compare rules by it.
 
 use gateway_ir::protection::ProtectionKind;
-use gateway_ir::route::overlap::Overlap;
+use gateway_ir::route::overlap::MatchOverlap;
 use gateway_pipeline_tests::checkout::{TO_CART, checkout, route_policy};
 use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
 use gateway_pipeline_tests::pipeline::Pipeline;
@@ -201,21 +201,25 @@ fn overlap_of_two_matches_is_the_same_in_both_directions() {
     let pattern = |value: &str| path("RegularExpression", value);
     let parameter = |name: &str, value: &str| format!("queryParams: [{{name: {name}, value: {value}}}]");
     for (one, other, expected) in [
-        (path("Exact", "/a"), path("PathPrefix", "/a/"), Overlap::Certain),
-        (path("Exact", "/ab"), path("PathPrefix", "/a"), Overlap::Never),
-        (path("PathPrefix", "/a/b"), path("PathPrefix", "/a"), Overlap::Certain),
-        (path("Exact", "/a/1"), pattern("/a/[0-9]+"), Overlap::Certain),
-        (path("Exact", "/a/b"), pattern("/a/[0-9]+"), Overlap::Never),
-        (path("PathPrefix", "/b"), pattern("/a/[0-9]+"), Overlap::Never),
-        (path("PathPrefix", "/b"), pattern("/a|/b/c"), Overlap::Possible),
-        (pattern("/a.*"), pattern("/.*b"), Overlap::Possible),
-        (parameter("a", "x"), parameter("a", "z"), Overlap::Never),
-        (parameter("a", "x"), parameter("A", "z"), Overlap::Certain),
+        (path("Exact", "/a"), path("PathPrefix", "/a/"), MatchOverlap::Certain),
+        (path("Exact", "/ab"), path("PathPrefix", "/a"), MatchOverlap::Never),
+        (
+            path("PathPrefix", "/a/b"),
+            path("PathPrefix", "/a"),
+            MatchOverlap::Certain,
+        ),
+        (path("Exact", "/a/1"), pattern("/a/[0-9]+"), MatchOverlap::Certain),
+        (path("Exact", "/a/b"), pattern("/a/[0-9]+"), MatchOverlap::Never),
+        (path("PathPrefix", "/b"), pattern("/a/[0-9]+"), MatchOverlap::Never),
+        (path("PathPrefix", "/b"), pattern("/a|/b/c"), MatchOverlap::Possible),
+        (pattern("/a.*"), pattern("/.*b"), MatchOverlap::Possible),
+        (parameter("a", "x"), parameter("a", "z"), MatchOverlap::Never),
+        (parameter("a", "x"), parameter("A", "z"), MatchOverlap::Certain),
     ] {
         let route = checkout(&format!("matches: [{{{one}}}, {{{other}}}], {TO_CART}"));
         let pipeline = pipeline(&[&route]);
         let routes = &pipeline.output().translation.xds["infra/edge"].http[0].routes;
-        assert_eq!(Overlap::of(&routes[0], &routes[1]), expected, "{one} and {other}");
-        assert_eq!(Overlap::of(&routes[1], &routes[0]), expected, "{other} and {one}");
+        assert_eq!(MatchOverlap::of(&routes[0], &routes[1]), expected, "{one} and {other}");
+        assert_eq!(MatchOverlap::of(&routes[1], &routes[0]), expected, "{other} and {one}");
     }
 }
