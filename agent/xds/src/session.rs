@@ -353,7 +353,7 @@ impl<R: Request> Session<R> {
     fn apply(&mut self, request: &R, kind: ResourceType) {
         let (nonce, error) = request.reply();
         self.trials.on_reply(nonce, error);
-        if self.stream.on_preload_reply(nonce)
+        if self.stream.on_preload_reply(nonce, error.is_some())
             && let Some(error) = error
         {
             tracing::warn!(node = %self.node.id, error, "Envoy rejected the preload listener; new listeners don't wait for their routes");

@@ -248,7 +248,7 @@ impl FakeEnvoy {
             }
             self.versions.insert(kind, push.version_info.clone());
         }
-        self.stream.on_preload_reply(&push.nonce);
+        self.stream.on_preload_reply(&push.nonce, error.is_some());
         self.request(kind, &[], &[], Some(push.nonce), error)
     }
 

@@ -122,6 +122,7 @@ impl ProxyState {
                     unsettled.push(wanted);
                 }
             }
+            unsettled.extend(routes.requested.iter().filter_map(|name| table.get(name)));
         } else {
             unsettled.extend(table.iter());
         }
@@ -148,8 +149,8 @@ impl ProxyState {
             return None;
         }
         let because = HoldReason::RoutesNotAcknowledged(Arc::clone(&wanted.name));
-        if routes.known.version(&wanted.name) != Some(wanted.version) {
-            // They are sent next, have their own wait, or were rejected.
+        if routes.known.version(&wanted.name) != Some(wanted.version) || routes.requested.contains(&wanted.name) {
+            // They are sent next, perhaps only with other slots, have their own wait, or were rejected.
             return Some(Hold::on_update(because, None));
         }
         let until = *in_flight.get(&*wanted.name)? + BUSY_LIMIT;

@@ -89,6 +89,8 @@ pub struct XdsStream {
     /// Whether a resource that the proxy got on an earlier stream was replaced.
     pub(super) has_replaced_reported: bool,
     pub(super) responses: u64,
+    /// The last of the `responses` that a slot may have made the proxy reject, because it had stored a rejected filter.
+    last_before_slot_reset: u64,
     pub(super) startup: Startup,
     pub(super) metadata: MetadataOrder,
     pub(super) listener_names: ListenerNames,
@@ -116,6 +118,7 @@ impl XdsStream {
             superseded: SupersededSnapshots::default(),
             has_replaced_reported: false,
             responses: 0,
+            last_before_slot_reset: 0,
             startup: if options.ordered {
                 Startup::Loading
             } else {
@@ -338,6 +341,9 @@ impl XdsStream {
 
     /// Handles one ECDS request. A rejected filter counts as a rejection of the routes that need it.
     pub(crate) fn on_slot_request(&mut self, request: &DeltaDiscoveryRequest, now: Instant) -> Option<ProxyReply> {
+        if request.error_detail.is_some() {
+            self.last_before_slot_reset = self.responses;
+        }
         let (text, users) = self.slots.on_request(&self.proxy, request)?;
         let kind = ResourceType::Route;
         let state = self.proxy.types.get_mut(&kind)?;
@@ -356,10 +362,28 @@ impl XdsStream {
         })
     }
 
-    /// Notes the reply to the response `nonce`, and returns whether that had the preload listener. After a NACK the
-    /// listeners go out without preloading, and Envoy rejects the one at fault.
-    pub(crate) fn on_preload_reply(&mut self, nonce: &str) -> bool {
-        self.preload.on_reply(nonce)
+    /// Notes the reply to the response `nonce`, and returns whether that is the last word on the preload listener. After
+    /// such a NACK the listeners go out without preloading, and Envoy rejects the one at fault.
+    pub(crate) fn on_preload_reply(&mut self, nonce: &str, is_rejected: bool) -> bool {
+        if !self.preload.on_reply(nonce) {
+            return false;
+        }
+        if is_rejected && self.reset_slots_for_retry(nonce) {
+            self.preload.repeat();
+            return false;
+        }
+        true
+    }
+
+    /// Resets the slots that may have made the proxy reject the listeners in the response `nonce`. Returns whether any
+    /// slot was reset since that response, so that a retry may succeed.
+    fn reset_slots_for_retry(&mut self, nonce: &str) -> bool {
+        if self.slots.reset_all() {
+            self.last_before_slot_reset = self.responses;
+        }
+        nonce
+            .parse()
+            .is_ok_and(|nonce: u64| nonce <= self.last_before_slot_reset)
     }
 
     /// The state of `kind`, and whether this is the first request for it on this stream.
@@ -448,6 +472,12 @@ impl XdsStream {
                 let sent: Vec<_> = flight.items.iter().filter_map(|item| item.after.clone()).collect();
                 let guilty = state.reject(flight, text, now);
                 self.proxy.resend_unconfirmed_secrets(kind, &sent);
+                if kind == ResourceType::Listener
+                    && self.reset_slots_for_retry(nonce)
+                    && let Some(listeners) = self.proxy.types.get_mut(&kind)
+                {
+                    listeners.retry_rejected(|name| guilty.iter().any(|rejected| **rejected == *name));
+                }
                 ProxyReply::Rejected {
                     kind,
                     version,

@@ -32,6 +32,14 @@ impl Listeners {
         self.active.values().chain(draining)
     }
 
+    /// Whether this version of `listener` is active or warming, so that nothing is built for it.
+    pub(super) fn has(&self, listener: &Received) -> bool {
+        let mut namesakes = [&self.active, &self.warming]
+            .into_iter()
+            .filter_map(|all| all.get(&listener.name));
+        namesakes.any(|other| other.body == listener.body)
+    }
+
     pub(super) fn update(&mut self, listener: &Arc<Received>) {
         let is_same = |other: &Arc<Received>| other.body == listener.body;
         if self.active.get(&listener.name).is_some_and(is_same) {

@@ -73,6 +73,12 @@ impl Proxy {
         self.subscriptions.get(kind)?.watches.get(name)?.accepted.as_ref()
     }
 
+    /// The filter that the slot `name` has rejected and stored.
+    pub(crate) fn stored_rejected(&self, name: &str) -> Option<&Arc<Received>> {
+        let watch = self.subscriptions.get(Kind::Slot)?.watches.get(name)?;
+        watch.stored_rejected.as_ref()
+    }
+
     /// When to call [`Self::on_timer`].
     pub(crate) fn next_timer(&self) -> Option<Instant> {
         self.clusters
@@ -141,9 +147,9 @@ impl Proxy {
         if resources.iter().any(|resource| resource.is_undecodable) {
             return Err("Proto constraint validation failed".to_owned());
         }
-        let valid = resources.iter().filter(|resource| !resource.is_unloadable);
+        let (valid, invalid): (Vec<_>, Vec<_>) = resources.iter().partition(|resource| self.accepts(kind, resource));
         let mut errors = Vec::new();
-        for resource in resources.iter().filter(|resource| resource.is_unloadable) {
+        for resource in invalid {
             errors.push(format!("{}: it can't be loaded", resource.name));
         }
 
@@ -167,9 +173,40 @@ impl Proxy {
                 }
                 format!("Error adding/updating listener(s) {}\n", errors.join("\n"))
             }
-            Kind::Endpoints | Kind::Slot | Kind::Route | Kind::Secret => "it can't be loaded".to_owned(),
+            Kind::Slot => {
+                self.store_filters(resources);
+                "it can't be loaded".to_owned()
+            }
+            Kind::Endpoints | Kind::Route | Kind::Secret => "it can't be loaded".to_owned(),
         };
         if errors.is_empty() { Ok(()) } else { Err(error) }
+    }
+
+    fn accepts(&self, kind: Kind, resource: &Received) -> bool {
+        // Envoy doesn't look at a config that it has stored.
+        let stored = self.stored_rejected(&resource.name);
+        if kind == Kind::Slot && stored.is_some_and(|stored| stored.body == resource.body) {
+            return true;
+        }
+        // A listener loads what its slots have stored.
+        if kind == Kind::Listener && !self.listeners.has(resource) {
+            let mut slots = resource.needs.iter().filter(|(kind, _)| *kind == Kind::Slot);
+            if slots.any(|(_, name)| self.stored_rejected(name).is_some()) {
+                return false;
+            }
+        }
+        !resource.is_unloadable
+    }
+
+    /// Envoy stores a filter first, and then loads it.
+    fn store_filters(&mut self, filters: &[Arc<Received>]) {
+        for filter in filters {
+            if let Some(slots) = self.subscriptions.get_mut(Kind::Slot)
+                && let Some(watch) = slots.watches.get_mut(&filter.name)
+            {
+                watch.stored_rejected = filter.is_unloadable.then(|| Arc::clone(filter));
+            }
+        }
     }
 
     fn accept(&mut self, kind: Kind, resources: Vec<Arc<Received>>, removed: &[String]) {

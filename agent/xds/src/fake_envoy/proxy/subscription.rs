@@ -16,6 +16,8 @@ pub(super) struct Watch {
     pub(super) accepted: Option<Arc<Received>>,
     /// Whether its users have stopped waiting for it. A rejection of any resource of its type also ends their wait.
     pub(super) is_ready: bool,
+    /// The filter that a slot has stored though it can't be loaded. The next other config replaces it.
+    pub(super) stored_rejected: Option<Arc<Received>>,
 }
 
 /// The subscription to one type.

@@ -71,6 +71,13 @@ impl Preload {
         self.in_flight.take_if(|sent| sent == nonce).is_some()
     }
 
+    /// Sends the preload listener again, and holds the listeners that wait for it.
+    pub(crate) fn repeat(&mut self) {
+        if let PreloadPhase::Loading(versions) = &mut self.phase {
+            versions.clear();
+        }
+    }
+
     /// Call it for each new snapshot.
     pub(crate) fn forget_requests(&mut self) {
         self.requests.clear();

@@ -283,6 +283,16 @@ impl TypeState {
         }
     }
 
+    /// Makes the retry of each rejected resource that `is_concerned` due.
+    pub(crate) fn retry_rejected(&mut self, is_concerned: impl Fn(&str) -> bool) {
+        for (name, rejected) in &mut self.rejected {
+            if is_concerned(name) {
+                rejected.retry = ResendPolicy::Due;
+                self.dirty.insert(Arc::clone(name));
+            }
+        }
+    }
+
     /// Forgets the resources that only an ended wildcard subscription covered.
     pub(crate) fn forget_unsubscribed(&mut self) {
         let mut names: BTreeSet<_> = self.known.all().iter().map(|known| Arc::clone(&known.name)).collect();

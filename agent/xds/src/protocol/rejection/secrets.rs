@@ -17,7 +17,7 @@ use prost::Message as _;
 
 use crate::protocol::proxy::ProxyState;
 use crate::protocol::proxy::known::KnownResource;
-use crate::protocol::proxy::type_state::{ResendPolicy, SentChange, TypeState};
+use crate::protocol::proxy::type_state::{SentChange, TypeState};
 use crate::protocol::references::mentioned;
 
 /// The types of the resources that use secrets.
@@ -119,15 +119,6 @@ impl TypeState {
     /// shares a filter chain with an invalid one, even a chain that drains.
     pub(in crate::protocol) fn retry_rejected_secrets(&mut self) {
         self.retry_rejected(|_| true);
-    }
-
-    fn retry_rejected(&mut self, is_concerned: impl Fn(&str) -> bool) {
-        for (name, rejected) in &mut self.rejected {
-            if is_concerned(name) {
-                rejected.retry = ResendPolicy::Due;
-                self.dirty.insert(Arc::clone(name));
-            }
-        }
     }
 
     /// Notes that the proxy may have stored the secrets of a `rejected` response. A change back to the version before

@@ -30,7 +30,7 @@ impl ProxySlots {
         proxy: &ProxyState,
         request: &DeltaDiscoveryRequest,
     ) -> Option<(String, Vec<Arc<Resource>>)> {
-        self.change_subscription(request);
+        self.change_subscription(request, proxy.resumed_at.is_some());
         let nonce = request.response_nonce.parse().ok()?;
         let KnownResource::Sent(filter) = self.on_reply(nonce, request.error_detail.is_some())? else {
             return None;
@@ -292,12 +292,14 @@ impl ProxySlots {
                 } else if slot.in_flight.is_none() {
                     continue;
                 }
+            } else if let Some(for_cluster) = gate().holds_filter(&filter.config) {
+                hold = Some(for_cluster.clone());
             } else {
-                match gate().holds_filter(&filter.config) {
-                    Some(for_cluster) => hold = Some(for_cluster.clone()),
-                    // Each has a response of its own, so that a rejection is about one filter.
-                    None => self.send(&[name], Some(&resource()), &SlotPin::of(filter)),
+                if slot.filter.is_some() || slot.may_store_rejected {
+                    self.send(&[name], None, &SlotPin::None);
                 }
+                // Each has a response of its own, so that a rejection is about one filter.
+                self.send(&[name], Some(&resource()), &SlotPin::of(filter));
             }
             hold.get_or_insert_with(|| wait_for(filter));
         }

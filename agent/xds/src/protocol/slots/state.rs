@@ -50,6 +50,8 @@ pub(super) struct Slot {
     pub(super) filter: Option<KnownResource>,
     /// Whether it has neither a filter nor the refusing one.
     pub(super) needs_response: bool,
+    /// Whether it [may have stored a filter](super::rejection) whose rejection was lost, or is still on its way.
+    pub(super) may_store_rejected: bool,
     /// The nonce of the response that the proxy has yet to reply to.
     pub(super) in_flight: Option<u64>,
     /// Since when no route has named its filter.
@@ -156,7 +158,10 @@ impl ProxySlots {
         }
     }
 
-    pub(super) fn change_subscription(&mut self, request: &discovery::DeltaDiscoveryRequest) {
+    /// `is_resumed` says whether the proxy had an earlier stream.
+    pub(super) fn change_subscription(&mut self, request: &discovery::DeltaDiscoveryRequest, is_resumed: bool) {
+        // A response that is on its way also reaches a later subscription to its slot.
+        let has_unknown_replies = (is_resumed && self.slots.is_empty()) || !self.unanswered.is_empty();
         let mut names = request
             .resource_names_subscribe
             .iter()
@@ -168,13 +173,14 @@ impl ProxySlots {
         for name in &request.resource_names_subscribe {
             let reported = request.initial_resource_versions.get(name);
             let name: Arc<str> = name.as_str().into();
-            let slot = match reported {
+            let mut slot = match reported {
                 Some(version) => Slot::reported(&name, version),
                 None => Slot {
                     needs_response: true,
                     ..Slot::default()
                 },
             };
+            slot.may_store_rejected = has_unknown_replies && slot.filter.is_none() && !slot.is_pinned();
             self.slots.insert(name, slot);
         }
         for name in &request.resource_names_unsubscribe {
@@ -182,7 +188,7 @@ impl ProxySlots {
         }
     }
 
-    /// Handles the reply to the response `nonce`. Returns its filter if that `is_rejected`.
+    /// Handles the reply to the response `nonce`. If its filter `is_rejected`, resets the slot and returns the filter.
     pub(super) fn on_reply(&mut self, nonce: u64, is_rejected: bool) -> Option<KnownResource> {
         let mut rejected = None;
         for name in self.unanswered.remove(&nonce)? {
@@ -191,10 +197,9 @@ impl ProxySlots {
             };
             slot.in_flight = None;
             if is_rejected && slot.filter.is_some() {
-                // Envoy keeps what the slot had before.
                 slot.pin = std::mem::take(&mut slot.pin_before);
-                slot.needs_response = !slot.is_pinned();
                 rejected = slot.filter.take();
+                self.send(&[&name], None, &SlotPin::None);
             }
         }
         rejected

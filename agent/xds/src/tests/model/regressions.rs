@@ -140,3 +140,32 @@ fn listener_after_a_rejected_one_waits_for_its_routes() {
         Publish(version([1, 3, 1, 1, 0])),
     ]);
 }
+
+/// The proxy reconnects with the right routes for the new listener, and without the filters in the slots that they name.
+#[test]
+fn listener_after_a_reconnect_waits_for_routes_that_move_to_other_slots() {
+    let one_by_one = [
+        ReadResponses(ALL),
+        ReadRequests(1),
+        ReadRequests(1),
+        ReadRequests(1),
+        ReadRequests(1),
+    ];
+    let mut steps = vec![
+        Publish(version([1, 3, 1, 1, 1])),
+        RunFor(3000),
+        Publish(version([2, 4, 1, 0, 1])),
+        Stall(16000),
+    ];
+    steps.extend(one_by_one.repeat(3));
+    steps.extend([
+        Publish(version([1, 4, 1, 1, 0])),
+        Stall(2500),
+        Publish(version([0, 3, 1, 0, 0])),
+        ReadRequests(1),
+        Publish(version([2, 4, 1, 0, 1])),
+    ]);
+    steps.extend(one_by_one.repeat(2));
+    steps.extend([Stall(6000), Reconnect, Publish(version([2, 4, 1, 0, 1]))]);
+    check(&steps);
+}

@@ -7,7 +7,7 @@ use envoy_types::pb::envoy::service::discovery::v3::DeltaDiscoveryRequest;
 use serde_json::Value;
 use tokio::net::TcpListener;
 
-use super::fleet::{BACKEND_PORT, MISTAKES, Version};
+use super::fleet::{BACKEND_PORT, MISTAKES, Mistake, Version};
 use super::random::seeds;
 use super::real_envoy::{PATIENCE, RealEnvoy, Stream, config_dump};
 use super::run::{Run, SEEDS_PER_HISTORY};
@@ -77,8 +77,11 @@ fn fake_state(proxy: &Proxy) -> Facts {
     }
     // Envoy keeps the version of these if only that changes.
     for kind in [Kind::Route, Kind::Slot] {
-        let loaded = proxy.names(kind).filter(|name| proxy.accepted(kind, name).is_some());
-        facts.extend(loaded.map(|name| format!("has {kind:?} {name}")));
+        for name in proxy.names(kind) {
+            if proxy.accepted(kind, name).is_some() || proxy.stored_rejected(name).is_some() {
+                facts.insert(format!("has {kind:?} {name}"));
+            }
+        }
     }
     facts
 }
@@ -235,4 +238,51 @@ async fn real_envoy_rejects_each_mistake_and_reconnects_as_the_fake_does() {
         world.run_for(Duration::from_secs(3)).unwrap();
     }
     replay("the mistakes", &world, timing).await;
+}
+
+/// A proxy that has rejected a script, and whose stream has ended before the server read that.
+fn after_a_lost_rejection(shared: &mut Shared, timing: Timing) -> World<'_> {
+    let mut world = World::new(shared, timing, true);
+    world.publish(Version::default()).unwrap();
+    world.catch_up().unwrap();
+    world.publish(with_unloadable_script()).unwrap();
+    world.read_responses(usize::MAX).unwrap();
+    world.reconnect().unwrap();
+    world
+}
+
+fn with_unloadable_script() -> Version {
+    Version {
+        mistake: Some(Mistake::UnloadableScript),
+        ..Version::default()
+    }
+}
+
+#[tokio::test]
+async fn filter_whose_rejection_was_lost_with_the_stream_is_rejected_again() {
+    let timing = timing(false);
+    let mut shared = Shared::default();
+    let mut world = after_a_lost_rejection(&mut shared, timing);
+    let outcome = world.publish(with_unloadable_script()).and_then(|()| world.catch_up());
+    replay("the same script", &world, timing).await;
+    assert!(outcome.is_ok(), "{outcome:?}\n{}", world.transcript());
+}
+
+#[tokio::test]
+async fn listener_that_is_rejected_for_a_stored_filter_is_accepted_after_the_slot_is_reset() {
+    let timing = timing(false);
+    let mut shared = Shared::default();
+    let mut world = after_a_lost_rejection(&mut shared, timing);
+    // The second listener is built with the slots of the one that drains.
+    for settings in [1, 0] {
+        let version = Version {
+            settings,
+            ..Version::default()
+        };
+        world.publish(version).unwrap();
+        world.run_for(Duration::from_secs(3)).unwrap();
+    }
+    replay("an undone listener", &world, timing).await;
+    let outcome = world.finish();
+    assert!(outcome.is_ok(), "{outcome:?}\n{}", world.transcript());
 }

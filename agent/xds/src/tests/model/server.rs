@@ -37,7 +37,7 @@ pub(super) fn on_request(
     if let Some(kind) = ResourceType::from_type_url(&request.type_url) {
         let error = request.error_detail.as_ref().map(|status| status.message.as_str());
         trials.on_reply(&request.response_nonce, error);
-        stream.on_preload_reply(&request.response_nonce);
+        stream.on_preload_reply(&request.response_nonce, error.is_some());
         delta::on_request(stream, kind, request, now);
     } else {
         stream.on_slot_request(request, now);
