@@ -167,7 +167,8 @@ async fn route_is_serving_only_with_port_forward_permission(cluster: &Cluster) -
     let traced = gateway(admin, &trace).await?;
     ensure!(traced.code == 0, "{traced:#?}");
     let status = gateway(admin, &format!("status httproute -n {SERVING_NAMESPACE}")).await?;
-    ensure!(status.code == 0 && status.out.contains("serving"), "{status:#?}");
+    // Without the agent, no request is known to have been served.
+    ensure!(status.code == 0 && status.out.contains("1 ready"), "{status:#?}");
     let mistyped = route(SERVING_NAMESPACE, "home", "a").replace("name: echo", "name: ecko");
     let diff = admin
         .output_with_stdin(&["gateway", "diff", "-f", "-"], &mistyped)
