@@ -172,6 +172,7 @@ pub struct HeldChange {
 pub struct Ledger {
     streams: Arc<Mutex<Streams>>,
     nacked: Arc<Notify>,
+    accepted: Arc<Notify>,
     older_connected: Arc<Notify>,
     slots_used_up: Arc<Notify>,
 }
@@ -291,6 +292,11 @@ impl Ledger {
         self.with(|streams| std::mem::take(&mut streams.used_up_slots))
     }
 
+    /// Waits until [`Self::take_accepted`] may have something new. Supports only one waiter at a time.
+    pub async fn accepted(&self) {
+        self.accepted.notified().await;
+    }
+
     /// By IR key, the last table that a proxy has accepted as a whole since the last call.
     pub fn take_accepted(&self) -> BTreeMap<Arc<str>, RoutingVersion> {
         self.with(|streams| std::mem::take(&mut streams.accepted))
@@ -380,6 +386,7 @@ impl StreamEntry {
     pub(crate) fn record_accepted(&self, ir_key: &Arc<str>, version: RoutingVersion) {
         self.ledger
             .with(|streams| streams.accepted.insert(Arc::clone(ir_key), version));
+        self.ledger.accepted.notify_one();
     }
 
     /// Records that the proxy had a configuration when it connected.

@@ -22,6 +22,7 @@ use std::time::Duration;
 
 use gateway_agent_controller::status_writer::StatusWriter;
 use gateway_agent_controller::translation::quarantine::Quarantine;
+use gateway_agent_controller::translation::quarantine::accepted_patches::AcceptedPatches;
 use gateway_agent_controller::translation::quarantine::store::QuarantineChannels;
 use gateway_agent_controller::translation::{self, ExternalChannels, LatestTranslation, TranslationOutputs};
 use gateway_agent_history::journal::Journal;
@@ -132,6 +133,7 @@ fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> LatestTranslation {
     let store = QuarantineChannels {
         known: fixed(),
         held: watch::Sender::default(),
+        accepted_patches: AcceptedPatches::default(),
     };
     let quarantine = Quarantine::new(store, Ledger::new(), readers.cache.clone());
     tokio::spawn(proxy::follow(snapshots.follow(&FLEET.into()), Arc::clone(received)));

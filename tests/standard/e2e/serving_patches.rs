@@ -154,11 +154,9 @@ async fn serving_patch_that_a_new_proxy_rejects_alone_is_reported_and_never_left
     assert!(!response.is_ok_and(|response| response.status == 200));
 }
 
-#[tokio::test]
-async fn wrong_patch_whose_agent_ended_before_its_quarantine_is_quarantined_by_the_next_agent() {
-    let policy = patch_policy(&[addition("blog", "/domains/-", "blog.example.com")]);
-    let (mut host, _cart) = start(1000, &[]).await;
-    host.write("own.yaml", &[&policy]);
+/// Writes a wrong patch `policy`, and restarts the agent as if it had ended before the quarantine.
+async fn restart_before_the_quarantine_of(host: &mut StandaloneAgent, policy: &str) {
+    host.write("own.yaml", &[policy]);
     let saved = host.state().join("refused.json");
     wait::until("the quarantine", async || {
         anyhow::ensure!(std::fs::read_to_string(&saved)?.contains("EnvoyPatchPolicy"));
@@ -170,7 +168,28 @@ async fn wrong_patch_whose_agent_ended_before_its_quarantine_is_quarantined_by_t
     std::fs::remove_file(saved).unwrap();
     host.write("wiki.yaml", &[&route("wiki", &["wiki"])]);
     host.start_agent();
-    expect(&host, "wiki.example.com/", 200).await;
+    expect(host, "wiki.example.com/", 200).await;
+}
+
+#[tokio::test]
+async fn wrong_patch_whose_agent_ended_before_its_quarantine_is_quarantined_by_the_next_agent() {
+    let (mut host, _cart) = start(1000, &[]).await;
+    let policy = patch_policy(&[addition("blog", "/domains/-", "blog.example.com")]);
+    restart_before_the_quarantine_of(&mut host, &policy).await;
+    expect(&host, "blog.example.com/", 200).await;
+}
+
+#[tokio::test]
+async fn edit_of_a_patch_loses_against_a_serving_route_also_if_its_agent_ended_before_its_quarantine() {
+    let serving = denial("blog", "{prefix: /admin}");
+    let (mut host, _cart) = start(1000, &[&patch_policy(std::slice::from_ref(&serving))]).await;
+    host.write("den.yaml", &[&route("den", &["den"])]);
+    expect(&host, "den.example.com/", 200).await;
+    let edited = patch_policy(&[serving, addition("den", "/domains/-", "blog.example.com")]);
+    restart_before_the_quarantine_of(&mut host, &edited).await;
+    expect(&host, "blog.example.com/", 200).await;
+    expect(&host, "den.example.com/", 200).await;
+    assert_admin_is_denied().await;
 }
 
 #[tokio::test]

@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::translation::observer::{TranslatedObjects, TranslationObserver};
 use crate::translation::quarantine::Quarantine;
+use crate::translation::quarantine::accepted_patches::AcceptedPatches;
 use crate::translation::quarantine::store::QuarantineChannels;
 use crate::translation::tests::test_outputs;
 use crate::translation::{ExternalChannels, LatestTranslation, TranslationOutputs, run};
@@ -131,6 +132,7 @@ impl GatedLoop {
         let store = QuarantineChannels {
             known: fixed(),
             held: watch::Sender::default(),
+            accepted_patches: AcceptedPatches::default(),
         };
         let quarantine = Quarantine::new(store, Ledger::new(), outputs.cache.clone());
         tokio::spawn(run(

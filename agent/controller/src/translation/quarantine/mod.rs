@@ -4,6 +4,7 @@
 //! A NACK starts a search, in which the proxy judges [trials](gateway_agent_xds::trial) of the configuration without some
 //! objects. A search changes nothing that serves, so it is repeated without the quarantine whenever the objects change.
 
+pub mod accepted_patches;
 mod bisection;
 mod candidates;
 mod entry;
@@ -45,12 +46,13 @@ pub struct Quarantine {
 
 impl Quarantine {
     /// The quarantine in `store`. Its searches ask the proxies in `ledger`, and translate with copies of `cache`.
-    pub fn new(store: QuarantineChannels, ledger: Ledger, cache: SharedCache) -> Self {
+    pub fn new(mut store: QuarantineChannels, ledger: Ledger, cache: SharedCache) -> Self {
+        let patches = std::mem::take(&mut store.accepted_patches);
         let mut quarantine = Self {
             entries: BTreeMap::new(),
             store,
             stored: Arc::default(),
-            searches: SearchScheduler::new(ledger, cache),
+            searches: SearchScheduler::new(ledger, cache, patches),
         };
         quarantine.follow_store();
         quarantine

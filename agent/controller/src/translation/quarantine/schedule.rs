@@ -16,6 +16,7 @@ use gateway_xds::table::{ResourceType, XdsResources};
 use tokio::task::JoinSet;
 use tracing::{error, warn};
 
+use super::accepted_patches::AcceptedPatches;
 use super::entry::QuarantinedObject;
 use super::history::AcceptedHistory;
 use super::search::{CulpritSearch, QuarantineChange, SearchTrigger};
@@ -37,6 +38,7 @@ pub(super) struct SearchScheduler {
     /// `None` until a translation has followed all changes of the quarantine.
     latest: Option<Published>,
     fleets: BTreeMap<Arc<str>, FleetState>,
+    patches: AcceptedPatches,
     running: JoinSet<EndedSearch>,
 }
 
@@ -79,12 +81,13 @@ struct EndedSearch {
 }
 
 impl SearchScheduler {
-    pub(super) fn new(ledger: Ledger, cache: SharedCache) -> Self {
+    pub(super) fn new(ledger: Ledger, cache: SharedCache, patches: AcceptedPatches) -> Self {
         Self {
             ledger,
             cache,
             latest: None,
             fleets: BTreeMap::new(),
+            patches,
             running: JoinSet::new(),
         }
     }
@@ -113,7 +116,9 @@ impl SearchScheduler {
             .retain(|ir_key, fleet| fleet.is_searching || outcome.snapshots.contains_key(ir_key));
         for (ir_key, snapshot) in &outcome.snapshots {
             let fleet = self.fleets.entry(Arc::clone(ir_key)).or_default();
-            fleet.history.accepted = fleet.history.accepted.take().or_else(|| earlier.clone());
+            if let Some(earlier) = &earlier {
+                fleet.history.accepted = Some(self.patches.restore(ir_key, earlier));
+            }
             fleet
                 .fruitless
                 .retain(|id, (_, served)| *served == versions(&snapshot.wire, id));
@@ -121,6 +126,9 @@ impl SearchScheduler {
             if snapshot.held_back.is_none() && !outcome.translation.keeps_current_config(ir_key) {
                 fleet.history.push(RoutingVersion::of(&snapshot.wire), &objects);
             }
+        }
+        if loaded.complete {
+            self.patches.retain_fleets(|ir_key| self.fleets.contains_key(ir_key));
         }
         // The proxies got this translation first, so one may have accepted it already.
         self.follow(&acks);
@@ -140,6 +148,11 @@ impl SearchScheduler {
         for (ir_key, version) in acks {
             if let Some(fleet) = self.fleets.get_mut(ir_key) {
                 fleet.history.accept(version);
+                if let Some(accepted) = &fleet.history.accepted
+                    && fleet.history.has_ack()
+                {
+                    self.patches.record(ir_key, accepted);
+                }
             }
         }
     }
@@ -154,6 +167,7 @@ impl SearchScheduler {
             let pauses = [self.begin_nack_searches(), self.begin_retries()];
             tokio::select! {
                 () = self.ledger.nacked() => {}
+                () = self.ledger.accepted(), if self.patches.are_saved() => {}
                 () = sleep_until(pauses.into_iter().flatten().min()) => {}
                 Some(Ok(ended)) = self.running.join_next() => if let Some(change) = self.end(ended) {
                     return change;

@@ -28,6 +28,7 @@ use tokio::sync::watch;
 use tracing::{debug, warn};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::accepted_patches::AcceptedPatches;
 use super::entry::{QuarantinedObject, hashed_if_secret, is_setting};
 
 /// The file in the state directory.
@@ -54,6 +55,8 @@ pub struct QuarantineChannels {
     pub known: watch::Receiver<Arc<[QuarantinedObject]>>,
     /// The objects quarantined by this agent.
     pub held: watch::Sender<Arc<[QuarantinedObject]>>,
+    /// The patches that proxies accepted from an earlier agent.
+    pub accepted_patches: AcceptedPatches,
 }
 
 /// The persisted form of a quarantined object.
@@ -79,9 +82,11 @@ impl QuarantineStore {
     pub fn start(self, tasks: &Tasks) -> QuarantineChannels {
         let (held, held_receiver) = watch::channel(Arc::default());
         let (known_sender, known) = watch::channel(Arc::default());
+        let mut accepted_patches = AcceptedPatches::default();
         match self {
             Self::Nowhere => {}
             Self::Folder(folder) => {
+                accepted_patches = AcceptedPatches::read(folder.clone());
                 known_sender.send_replace(read_file(&folder));
                 tasks.spawn_endless("quarantine store", save_to_file(folder, held_receiver));
             }
@@ -90,7 +95,11 @@ impl QuarantineStore {
                 tasks.spawn_endless("quarantine store", sync_config_map(maps, held_receiver, known_sender));
             }
         }
-        QuarantineChannels { known, held }
+        QuarantineChannels {
+            known,
+            held,
+            accepted_patches,
+        }
     }
 }
 

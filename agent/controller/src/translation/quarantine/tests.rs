@@ -8,6 +8,7 @@ use gateway_pipeline as pipeline;
 use gateway_resources::decode;
 use tokio::sync::watch;
 
+use super::accepted_patches::AcceptedPatches;
 use super::*;
 
 const EDGE: &str = "shop/edge";
@@ -52,6 +53,7 @@ fn quarantine() -> (Quarantine, watch::Sender<Arc<[QuarantinedObject]>>) {
     let store = QuarantineChannels {
         known,
         held: watch::Sender::default(),
+        accepted_patches: AcceptedPatches::default(),
     };
     (Quarantine::new(store, Ledger::new(), SharedCache::default()), stored)
 }
