@@ -132,9 +132,8 @@ impl<'c> SharedPort<'c> {
             // The others must not get what remains of a tenant's invalid policy.
             port.chain_policy = covering.into_iter().find(|index| {
                 let policy = policies.get(*index);
-                policy.is_some_and(|policy| {
-                    !policy.is_of_tenant || policy.plain_http_faults(first, || envoy(first)).is_empty()
-                })
+                policy
+                    .is_some_and(|policy| !policy.is_of_tenant || policy.is_valid_on_plain_http(first, || envoy(first)))
             });
         }
         port.socket = port.socket_of(policies, &deciding);

@@ -102,6 +102,16 @@ fn later_listener_on_a_plain_port_is_refused_if_it_would_get_the_client_settings
 }
 
 #[test]
+fn owners_policy_with_a_protection_that_a_plain_port_cannot_enforce_leaves_the_port_to_the_other_team() {
+    let settings = "headers: {earlyRequestHeaders: {remove: [x-user]}}, \
+                    tls: {clientValidation: {caCertificateRefs: [{name: tls}]}}";
+    let made = on_one_port([(HTTP, settings), (HTTP, "")]);
+    assert!(made.problems("ClientTrafficPolicy", "blog").contains("terminates TLS"));
+    assert_eq!(made.problems("ListenerSet", "shop"), "");
+    assert!(!port(&made).contains("x-user"));
+}
+
+#[test]
 fn later_udp_listener_is_refused_if_the_owner_uses_http3() {
     let made = on_one_port([(HTTPS, "http3: {}"), ("protocol: UDP", "")]);
     assert!(port(&made).contains("quicOptions"));
