@@ -34,6 +34,11 @@ pub(super) fn obstacle(
         let cause = "QUIC can't check certificate hashes in mode RequireAny; use mode RequireAndVerify".to_owned();
         return Some(warning("UnsupportedHTTP3ClientValidation", cause));
     }
+    // Envoy rejects such a QUIC listener. The invalid reference to the CA closes the routes anyway.
+    if tls.require_client_certificate && !tls.accept_untrusted && tls.ca_certificate.is_none() {
+        let cause = "QUIC can't require a client certificate without a valid CA certificate".to_owned();
+        return Some(warning("UnsupportedHTTP3ClientValidation", cause));
+    }
     for certificate in &tls.certificates {
         let key = match quic_key_support(certificate) {
             None | Some(QuicKeySupport::Always) => continue,

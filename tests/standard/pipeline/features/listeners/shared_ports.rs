@@ -155,3 +155,15 @@ fn quic_with_restricted_client_names_requires_a_certificate_and_never_resumes() 
     assert_eq!(quic["downstreamTlsContext"]["requireClientCertificate"], true);
     assert_eq!(quic["enableResumption"], false);
 }
+
+#[test]
+fn listener_that_requires_a_certificate_and_lacks_its_ca_has_no_quic_listener() {
+    let missing = CA.replace("name: ca", "name: missing");
+    let made = https(
+        "path: {}",
+        &format!("http3: {{}}, tls: {{clientValidation: {{{missing}}}}}"),
+    );
+    let listeners = Value::from(made.xds("listeners").to_vec()).to_string();
+    assert!(listeners.contains("requireClientCertificate"), "{listeners}");
+    assert!(!listeners.contains("quic"), "{listeners}");
+}
