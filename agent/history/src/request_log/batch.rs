@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use gateway_evidence::cause::Cause;
 use gateway_evidence::requests::{ListenerId, ListenerScope, RuleId};
+use gateway_ir::xds::Xds;
 use gateway_xds::request_log::{ConnectionLine, RequestLogLine};
 
 use super::moment::Moment;
+use super::proxy_header::cause_at_listener;
 use super::tally::FinishedRequest;
 use super::traffic::time_spent;
 
@@ -77,8 +79,14 @@ impl<'l> Batch<'l> {
         }
     }
 
-    /// Adds a connection for its listener, and for its TCP or TLS route if it got that far.
-    pub(super) fn add_connection(&mut self, connection: &ConnectionLine<'l>, weight: u32, at: Moment) {
+    /// Adds a connection for its listener in `xds`, and for its TCP or TLS route if it got that far.
+    pub(super) fn add_connection(
+        &mut self,
+        connection: &ConnectionLine<'l>,
+        xds: Option<&Xds>,
+        weight: u32,
+        at: Moment,
+    ) {
         let line = RequestLogLine {
             flags: connection.flags,
             milliseconds: connection.milliseconds,
@@ -97,7 +105,7 @@ impl<'l> Batch<'l> {
                 reason: connection.downstream_reason,
                 ..line
             },
-            cause: Cause::at_listener(connection),
+            cause: cause_at_listener(connection, xds),
             weight,
             time: None,
             at,

@@ -153,12 +153,13 @@ impl FleetTraffic {
             self.last_sample = Some((current.now, weight));
         }
 
+        let xds = current.outcome.translation.xds.get(&self.ir_key).map(Arc::as_ref);
         let mut batch = Batch::with_capacity(entries.len());
         for (start, entry) in entries {
             let at = clock.convert(entry.end(*start));
             match entry {
                 LogEntry::Request(line) => batch.add_request(line, weight, at),
-                LogEntry::Connection(line) => batch.add_connection(line, weight, at),
+                LogEntry::Connection(line) => batch.add_connection(line, xds, weight, at),
             }
         }
         for (rule, mut events) in batch.by_rule() {

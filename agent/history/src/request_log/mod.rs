@@ -8,6 +8,7 @@ mod moment;
 pub mod own_requests;
 pub mod probe;
 mod proxy_clock;
+mod proxy_header;
 pub mod replica_history;
 pub mod roster;
 mod route_traffic;

@@ -1,5 +1,6 @@
 //! Cases where clients don't get past the listener.
 
+use std::net::{Ipv4Addr, TcpStream};
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, ensure};
@@ -9,7 +10,7 @@ use gateway_tests::certificates::{CertAndKey, TestCa, config_map, secret};
 use gateway_tests::oidc::ANN_TOKEN;
 use gateway_tests::ports;
 use gateway_tests::traffic::client::Client;
-use gateway_tests::traffic::client::Protocol::{Http1, Junk};
+use gateway_tests::traffic::client::Protocol::{Http1, Junk, Tcp};
 use gateway_tests::traffic::server::{Behavior, Reply};
 
 use super::fixture::{CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup};
@@ -78,6 +79,42 @@ pub(super) fn proxy_header_missing() -> Result<()> {
     let client = fixture.client(Http1);
     fixture.all_fail(&client, "no response")?;
     let report = connections_fail(&fixture, CLIENTS, "spec.proxyProtocol", &["PROXY"])?;
+    fixture.apply_fix(&report)?;
+    fixture.expect_recovery(&client)
+}
+
+/// The client sends fewer bytes than Envoy needs to count a missing header.
+pub(super) fn proxy_header_missing_tcp() -> Result<()> {
+    let setup = Setup {
+        listener: "protocol: TCP",
+        kind: "TCPRoute",
+        ..Setup::with_endpoint(Behavior::Echo)
+    };
+    let fixture = CaseFixture::start(setup.policy("ClientTrafficPolicy", &["proxyProtocol: {optional: false}"]))?;
+    for _ in 0..20 {
+        drop(TcpStream::connect((Ipv4Addr::LOCALHOST, fixture.port))?);
+    }
+    fixture.wait_for_report(GATEWAY, |report| {
+        ensure_counted(report, "connection", 20)?;
+        ensure!(
+            state(report) == Serving,
+            "health checks make the Gateway {:?}",
+            state(report)
+        );
+        Ok(())
+    })?;
+
+    let client = fixture.client(Tcp).impatient();
+    fixture.all_fail(&client, "")?;
+    let expected = ExpectedFinding {
+        state: Warning,
+        code: 5121,
+        object: CLIENTS,
+        field: "spec.proxyProtocol",
+        cause: &["PROXY"],
+        fix: &[],
+    };
+    let report = fixture.expect_diagnosis(GATEWAY, &expected)?;
     fixture.apply_fix(&report)?;
     fixture.expect_recovery(&client)
 }

@@ -83,6 +83,7 @@ pub(crate) const SWEEP: &[Case] = &[
     ("ok-scanners", listeners::scanners),
     ("passthrough-to-plain-port", streams::passthrough_to_plain_port),
     ("proxy-header-missing", listeners::proxy_header_missing),
+    ("proxy-header-missing-tcp", listeners::proxy_header_missing_tcp),
     ("redirect-loop-by-application", backends::redirect_loop_by_application),
     ("redirect-loop-on-https", listeners::redirect_loop_on_https),
     ("retries-hide-dead-endpoint", || {
