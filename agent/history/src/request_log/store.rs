@@ -578,6 +578,20 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
     }
 
     #[test]
+    fn two_failures_after_a_silence_stay_stray_when_the_history_drops_the_success_before_them() {
+        let fixture = Fixture::new();
+        fixture.record(1, 200, 1);
+        assert_eq!(totals(&fixture.history(1000)), [(0, 1)]);
+        fixture.record(2, 500, 1800);
+        let requests = fixture.read(4000);
+        assert_eq!(totals(&fixture.history(4000)), [(0, 2)]);
+        assert_eq!(
+            (requests.health(), requests.last_success),
+            (TrafficHealth::Fine, Some(4_000_000))
+        );
+    }
+
+    #[test]
     fn a_change_of_the_route_erases_no_request_and_has_an_age() {
         let fixture = Fixture::new();
         fixture.record(20, 500, 1);

@@ -220,6 +220,14 @@ fn truncated_outcome(line: &RequestLogLine<'_>, cause: Cause) -> RequestOutcome 
 }
 
 impl Tally {
+    /// An empty one, whose rule had its `last_success` earlier.
+    pub(super) fn after_success(last_success: Option<Moment>) -> Self {
+        Self {
+            last_success,
+            ..Self::default()
+        }
+    }
+
     /// Whether the last request failed, so that the tally has to be kept through any silence.
     pub(super) const fn ends_with_failure(&self) -> bool {
         self.failures_since_success > 0

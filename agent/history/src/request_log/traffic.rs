@@ -1,6 +1,6 @@
 //! What is kept of one rule or listener: its recent requests, and its last hour.
 
-use gateway_evidence::cause::Cause;
+use gateway_evidence::cause::{Cause, CauseEffect};
 use gateway_evidence::history::{RecordedRequest, RuleHistory, TimeSpent};
 use gateway_evidence::requests::RuleRequests;
 use gateway_findings::report::ReportedObject;
@@ -22,10 +22,28 @@ pub(super) struct Traffic {
     compacted: Moment,
 }
 
+/// When the last interval of `history` with a success began, unless a request has failed since.
+fn closing_success(history: &RuleHistory) -> Option<Moment> {
+    for interval in history.intervals_without_latencies().iter().rev() {
+        let counts = &interval.counts;
+        if counts.succeeded.estimated + counts.with_effect(CauseEffect::Answer).estimated > 0 {
+            return Some(Moment::from_milliseconds(interval.start * 1000));
+        }
+        if counts.with_effect(CauseEffect::Failure).estimated > 0 {
+            return None;
+        }
+    }
+    None
+}
+
 impl Traffic {
     /// Counts `events` as recent requests, in their order.
     pub(super) fn add_recent(&mut self, events: &[&FinishedRequest<'_>]) {
-        let tally = self.tally.get_or_insert_default();
+        // An outage can outlast the history. So the tally has to know of the success before it, or the failures would
+        // count for more once the history has dropped that success.
+        let tally = self
+            .tally
+            .get_or_insert_with(|| Box::new(Tally::after_success(closing_success(&self.history))));
         for event in events {
             tally.add(event);
         }

@@ -62,7 +62,12 @@ impl OnCall {
             }
             let route = labels.split(['"', '/']).find_map(route_number);
             match (route.and_then(|route| backends.fault_of(route, now)), is_page) {
-                (Some(fault), true) if fault.kind.is_outage() => fault.pages += 1,
+                (Some(fault), true) if fault.kind.is_outage() => {
+                    fault.pages += 1;
+                    if fault.pages > 1 {
+                        println!("{now} s: another page for {fault:?}: {labels}");
+                    }
+                }
                 (Some(_), false) => {}
                 (_, true) => {
                     println!("{now} s: false page: {labels}");
