@@ -3,9 +3,10 @@
 import asyncio
 import contextlib
 import json
+import os
 import re
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Container
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -54,12 +55,12 @@ async def until(condition: Callable[[], Awaitable[bool]], seconds: float = PATIE
     return True
 
 
-async def output_of(*command: str | Path) -> str:
+async def output_of(*command: str | Path, exit_codes: Container[int] = (0,)) -> str:
     """Raises LoadError if the command fails."""
     pipe = asyncio.subprocess.PIPE
     process = await asyncio.create_subprocess_exec(*command, stdout=pipe, stderr=pipe)
     output, errors = await process.communicate()
-    if process.returncode:
+    if process.returncode not in exit_codes:
         raise LoadError(f"`{command[1]}` failed: {(output + errors).decode()[-1500:]}")
     return output.decode()
 
@@ -82,18 +83,19 @@ class Proxy:
         items = await self.dump(resource, f"{field}.name" if field else "name")
         return {(item[field] if field else item)["name"] for item in items} - {REQUEST_LOG}
 
-    async def _translated(self) -> Names:
+    async def _translated(self, may_be_invalid: bool) -> Names:
         folder = self.side.folder
         command: list[str | Path] = [self.side.binaries / "kubectl-gateway", "translate", "--to=xds", "-ojson"]
         command += ["-f", folder / "objects", "--config", folder / "envoy-gateway.yaml"]
         if (externals := folder / "externals.json").exists():
             command += ["--externals", externals]
-        tables = json.loads(await output_of(*command))["xds"].values()
+        output = await output_of(*command, exit_codes=(0, os.EX_DATAERR) if may_be_invalid else (0,))
+        tables = json.loads(output)["xds"].values()
         return {kind: {item["name"] for table in tables for item in table.get(kind, [])} for kind in RESOURCES}
 
-    async def settle(self) -> None:
+    async def settle(self, may_be_invalid: bool = False) -> None:
         """Waits until Envoy has one cluster for each translated one. The reference must have all translated names."""
-        wanted, present = await self._translated(), Names()
+        wanted, present = await self._translated(may_be_invalid), Names()
 
         async def has_names() -> bool:
             present.update({kind: await self._names(kind) for kind in RESOURCES})

@@ -124,7 +124,8 @@ class Samples:
             wasm = {f"http://127.0.0.1:{variables['HELPER']}/filter.wasm": {"sha256": variables["WASM_HASH"]}}
             (side.folder / "externals.json").write_text(json.dumps({"wasm": wasm}))
             async with proxy.running(side, recording, self.profile) as envoy:
-                await envoy.settle()
+                # A CRD's validation may refuse a pair. Both sides must then close it alike.
+                await envoy.settle(may_be_invalid=any(len(sample.features) > 1 for sample in self.samples))
                 if self.is_whole:
                     await envoy.check_rewrites(self.hashes, self.slots)
                 limit = asyncio.Semaphore(CONCURRENT_CASES)
