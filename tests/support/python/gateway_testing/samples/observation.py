@@ -49,7 +49,10 @@ async def observe(
     step: Step, request: Json, expect: Json, sender: Client, servers: Servers, backend: str, keys: Iterator[str] = _keys
 ) -> Json:
     """What the client and the servers saw. Waits for mirrored requests and health checks, if any are expected."""
-    for _ in range(step.tries):
+    for attempt in range(step.tries):
+        if attempt:
+            # Envoy holds back a change of an endpoint's health for up to a second after the previous one.
+            await asyncio.sleep(0.01)
         key = next(keys)
         servers.replies[key] = step.reply
         for _ in range(step.repeat):
