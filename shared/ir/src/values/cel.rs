@@ -71,6 +71,7 @@ pub fn parse(expression: &str) -> Result<IdedExpr, String> {
             Some(error) => format!("{} (line {}, column {})", error.msg, error.pos.0, error.pos.1),
             None => String::new(),
         })?;
+    check_unary_operators(expression)?;
     walk(&tree, MAX_DEPTH)?;
     Ok(tree)
 }
@@ -121,6 +122,55 @@ fn check_nesting(expression: &str) -> Result<(), String> {
             return Err(too_deep());
         }
     }
+}
+
+/// Rejects `!-a` and `-!a`, which the parser takes and CEL's grammar doesn't. The sign of a number is no operator.
+fn check_unary_operators(expression: &str) -> Result<(), String> {
+    use TokenKind::{TokExclamation, TokFloat, TokInt, TokMinus};
+
+    let mut lexer = Lexer::new(expression);
+    // The last two tokens, each only if it is a unary operator.
+    let mut operators = [None; 2];
+    let mut follows_operand = false;
+    loop {
+        let kind = lexer.lex().kind;
+        match kind {
+            TokenKind::TokEnd => return Ok(()),
+            TokenKind::TokWhitespace | TokenKind::TokComment => continue,
+            _ => {}
+        }
+        let is_mixed = match operators {
+            [Some(TokExclamation), Some(TokMinus)] => !matches!(kind, TokInt | TokFloat),
+            [_, Some(TokMinus)] => kind == TokExclamation,
+            _ => false,
+        };
+        if is_mixed {
+            return Err("`!` and `-` before one operand need parentheses, as in `!(-a)`".to_owned());
+        }
+        let is_unary = matches!(kind, TokExclamation | TokMinus) && !follows_operand;
+        let [_, last] = operators;
+        operators = [last, is_unary.then_some(kind)];
+        follows_operand = ends_operand(kind);
+    }
+}
+
+const fn ends_operand(kind: TokenKind) -> bool {
+    matches!(
+        kind,
+        TokenKind::TokIdent
+            | TokenKind::TokReservedWord
+            | TokenKind::TokInt
+            | TokenKind::TokUint
+            | TokenKind::TokFloat
+            | TokenKind::TokString
+            | TokenKind::TokBytes
+            | TokenKind::TokTrue
+            | TokenKind::TokFalse
+            | TokenKind::TokNull
+            | TokenKind::TokRightParen
+            | TokenKind::TokRightBracket
+            | TokenKind::TokRightBrace
+    )
 }
 
 /// Checks the calls in `tree`, and that it has at most `levels`.
@@ -232,6 +282,7 @@ mod tests {
             "{'a': -1}.a == r'\\d' // why",
             "google.rpc.Status{code: 5}.code in [5]",
             "has(a.b.c) || has((a[0].b))",
+            "!-1 || !!a || --a == a - !b || !(-a) || (a) - !b",
         ] {
             assert_eq!(check(expression), Ok(()), "{expression}");
         }
@@ -265,6 +316,11 @@ mod tests {
             "a[0]{b: 1}",
             "a{'b': 1}",
             "size(1, 2)",
+            "! -[1, 2]",
+            "!-1u",
+            "!--1",
+            "-!a",
+            "a - -!b",
             "[1].exists(n, n == 1)",
         ] {
             assert!(check(expression).is_err(), "{expression}");
