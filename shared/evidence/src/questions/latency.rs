@@ -120,6 +120,30 @@ pub(super) fn latency_rise(before: &TrafficCounts, after: &TrafficCounts, min_ev
     (!served_far_less(before, after) && thresholds(&after.latencies).any(has_risen)).then_some(rise)
 }
 
+/// Whether `rise` is due to short bursts of requests, between which the latency is as before. A quiet Route has too few
+/// requests after a burst to show that the rise has ended.
+fn is_only_in_bursts(series: &Series<'_>, rise: &Rise, usual: ArrivalPattern) -> bool {
+    let since_onset = series.intervals.iter().filter(|interval| interval.start >= rise.onset);
+    let bursts: Vec<&Interval> = since_onset
+        .clone()
+        .filter(|interval| usual.is_burst(interval))
+        .collect();
+    let burst_seconds: u64 = bursts.iter().map(|burst| burst.seconds).sum();
+    if bursts.is_empty() || burst_seconds >= CLIENT_JOB_SECONDS.max(rise.end.saturating_sub(rise.onset) / 2) {
+        return false;
+    }
+
+    let mut between_bursts = TrafficCounts::default();
+    for interval in since_onset {
+        // The intervals beside a burst have its first and last requests.
+        let touches = |burst: &&Interval| burst.start <= interval.end() && interval.start <= burst.end();
+        if !bursts.iter().any(touches) {
+            between_bursts.add(&interval.counts);
+        }
+    }
+    latency_rise(&rise.before, &between_bursts, RISE_EVIDENCE).is_none()
+}
+
 /// Recent requests that were answered shortly before their timeout.
 #[derive(Clone, Copy, Debug)]
 pub struct NearTimeout {
@@ -178,7 +202,8 @@ impl TrafficJudge {
         } else {
             HICCUP_SECONDS
         };
-        self.suspects_clients(rise.onset) && (seconds < longest || (has_more_requests && rise.is_intermittent))
+        let comes_with_jobs = has_more_requests && (rise.is_intermittent || is_only_in_bursts(series, rise, usual));
+        self.suspects_clients(rise.onset) && (seconds < longest || comes_with_jobs)
     }
 
     /// How much slower the recent requests of `endpoint` are than `siblings`, those of the other endpoints of its backend.

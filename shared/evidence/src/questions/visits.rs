@@ -61,6 +61,11 @@ impl ArrivalPattern {
         self.requests * seconds as f64 / self.seconds
     }
 
+    /// Whether `interval` has several times the usual requests, and more than two visits would add.
+    pub(super) fn is_burst(self, interval: &Interval) -> bool {
+        interval.counts.total().estimated as f64 > 4.0 * self.expected_in(interval.seconds) + 2.0 * MAX_VISIT
+    }
+
     /// The evidence that `seen` requests in the following `seconds` are fewer than usual, as a log-likelihood ratio.
     pub(super) fn evidence_of_drop(self, seen: u64, seconds: u64) -> f64 {
         if seen as f64 >= self.expected_in(seconds) || self.requests < MIN_GROUPS * self.dispersion {

@@ -45,6 +45,27 @@ fn silence_after_visits_a_batch_or_a_long_job_never_warns() {
 }
 
 #[test]
+fn slow_batch_job_on_a_quiet_route_warns_only_if_the_visitors_stay_slow() {
+    let shop = shop_among_many_routes();
+    let usual = [OK.after(40), OK.after(120), OK.after(240)];
+    let slow = OK.after(1_000);
+    let with_job = || {
+        let mut traffic = Recording::new(0);
+        traffic
+            .send_evenly(120, 20_000, |number| usual[number % 3])
+            .send_evenly(250, 200, |_| slow);
+        traffic
+    };
+
+    let mut traffic = with_job();
+    for number in 0..30 {
+        traffic.wait(30).send_evenly(1, 100, |_| usual[number % 3]);
+        assert_eq!(traffic.verdict(&shop), "✓", "after {number} visitors");
+    }
+    assert_ne!(with_job().send_evenly(30, 20_000, |_| slow).verdict(&shop), "✓");
+}
+
+#[test]
 fn stray_error_of_a_quiet_route_changes_no_verdict() {
     let mut traffic = visited();
     assert_eq!(traffic.send_evenly(1, 100, |_| ERROR).verdict(&shop()), "✓");
