@@ -36,7 +36,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration};
+use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration, VirtualHost};
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_connection_manager::RouteSpecifier;
 use gateway_api::kubernetes::metadata::ObjectKey;
@@ -58,7 +58,7 @@ use gateway_translate::decision::ParentOutcome;
 use gateway_translate::parent::{Parent, ParentKind};
 use gateway_xds::table::route_configuration::with_hosts;
 use gateway_xds::table::{ResourceType, XdsResources};
-use gateway_xds::{MISSING_CLUSTER, is_misdirected_host, is_unrouted_host};
+use gateway_xds::{MISSING_CLUSTER, is_misdirected_host};
 
 use self::action::{ActionOutcome, Forward};
 use self::client::LocalRejection;
@@ -571,9 +571,8 @@ fn trace_from_virtual_host(
     let mut route = None;
     let mut backend_routes = Vec::new();
     let mut is_misdirected = false;
-    // On an HTTPS listener, such a host has the listener's own names.
     let matched_host = matching::virtual_host(configuration, &request.authority)
-        .filter(|(host, _)| !(request.secure && is_unrouted_host(host)));
+        .filter(|(host, _)| !has_no_route_for_own_host(fleet, host, request, &trace));
     if let Some((host, domain)) = matched_host {
         is_misdirected = is_misdirected_host(host);
         if is_misdirected {
@@ -617,7 +616,7 @@ fn trace_from_virtual_host(
         rule: rule.as_ref(),
         client,
         now: current_time(context),
-        expressions: fleet.expressions(),
+        cache: &context.traces,
     };
     let filtered = filters::run_chain(manager, input);
     trace.filters = filtered.effects;
@@ -682,6 +681,26 @@ fn trace_from_virtual_host(
             filters::ext_proc::with_possible_rerouting(host, route, request, fleet.expressions(), answered)
         }
     }
+}
+
+/// Whether `host`, which matches `request`, is a virtual host that returns 404, and the request is for a hostname of its
+/// own HTTPS listener. A wildcard for other listeners' hosts can match that too.
+fn has_no_route_for_own_host(fleet: &TracedFleet<'_>, host: &VirtualHost, request: &Request, trace: &Trace) -> bool {
+    if !request.secure || !is_misdirected_host(host) {
+        return false;
+    }
+    let outcome = host
+        .routes
+        .first()
+        .map(|route| action::evaluate(route, request, fleet.expressions()));
+    let Some(xds) = fleet.context.outcome.translation.xds.get(fleet.ir_key) else {
+        return false;
+    };
+    let name = trace.listener_ir_name();
+    let requested = request.host().to_ascii_lowercase();
+    let listener = xds.http.iter().find(|listener| listener.core.name == name);
+    matches!(outcome, Some(ActionOutcome::DirectResponse(404)))
+        && listener.is_some_and(|listener| listener.hostnames.contains(&requested) || listener.covers(&requested))
 }
 
 /// Whether `request` gets 421 only because it uses HTTP/2. A `route` that returns 421 in every version has its own cause.
@@ -824,7 +843,7 @@ fn misdirected_rejection(fleet: &TracedFleet<'_>, route: &Route, request: &Reque
         }
         return LocalRejection {
             status: 404,
-            why: format!("the connection uses this listener, but another listener serves {host}"),
+            why: format!("the connection uses this listener, whose hostname doesn't match {host}"),
             fix: "make the client send that host as its server name (--tls-sni), or serve both names on one listener",
         };
     };

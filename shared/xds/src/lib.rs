@@ -44,7 +44,7 @@ pub use options::XdsBuildOptions;
 pub use problem::XdsProblem;
 pub use route::action::MISSING_CLUSTER;
 pub use route::host_guards::is_well_formed_host;
-pub use route::misdirected::{is_misdirected_host, is_misdirected_over_http2, is_unrouted_host};
+pub use route::misdirected::{is_misdirected_host, is_misdirected_over_http2};
 pub use route::retry::RETRY_ON_HEADER;
 pub use table::cache::XdsBuildCache;
 pub use table::hashed_name::{HASH_MARK, PlainName, UsualName, with_usual_names};

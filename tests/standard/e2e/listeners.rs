@@ -179,6 +179,58 @@ async fn only_http2_requests_for_the_host_of_an_unprotected_listener_get_421() {
 }
 
 #[tokio::test]
+async fn many_listeners_of_one_certificate_return_421_for_other_hosts_and_404_for_their_own() {
+    let port = ports::HTTPS;
+    let authority = TestCa::new();
+    let rest = format!("protocol: HTTPS, port: {port}, tls: {{certificateRefs: [{{name: web}}]}}, {ALL}");
+    let listeners = |names: std::ops::Range<u32>| -> String {
+        names
+            .map(|number| format!("  - {{name: l{number}, hostname: l{number}.example.com, {rest}}}\n"))
+            .collect()
+    };
+    let edge = gateway(&listeners(0..40)).replace(
+        "  listeners:",
+        "  allowedListeners: {namespaces: {from: Same}}\n  listeners:",
+    );
+    let more = format!(
+        "apiVersion: gateway.networking.k8s.io/v1\nkind: ListenerSet\nmetadata: {{name: more, namespace: infra}}\n\
+         spec:\n  parentRef: {{name: edge}}\n  listeners:\n{}",
+        listeners(40..70)
+    );
+    let web = secret("infra", "web", &authority.certificate("*.example.com"));
+    let route = http_route(
+        "checkout",
+        "  hostnames: [l0.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]",
+    );
+    let fixture = GatewayFixture::with_gateway(&edge, &[&more, &web, &route]).await;
+    for (name, host, status) in [
+        ("l0.example.com", "l0.example.com", 200),
+        ("l0.example.com", "l69.example.com", 421),
+        ("l69.example.com", "l0.example.com", 421),
+        ("l69.example.com", "example.net", 421),
+        ("l69.example.com", "l69.example.com", 404),
+    ] {
+        let received = wait::until(name, async || over_http2(&authority, port, name, host).await).await;
+        assert_eq!(received, status, "{host} on a connection for {name}");
+
+        let command = format!("trace https://{host}:{port}/ --tls-sni {name} -o json");
+        let (_, output) = run_plugin(fixture.agent.api(), &command).await;
+        let trace: serde_json::Value = serde_json::from_str(&output).expect(&output);
+        assert_eq!(
+            trace["answer"]["status"].as_u64().unwrap_or(200),
+            u64::from(status),
+            "{output}"
+        );
+        assert_eq!(
+            output.contains("the connection uses this listener"),
+            status == 421,
+            "{output}"
+        );
+    }
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
+}
+
+#[tokio::test]
 async fn listener_with_an_equal_preference_cipher_group_serves_tls() {
     let port = ports::HTTPS;
     let authority = TestCa::new();

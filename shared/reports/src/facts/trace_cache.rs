@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use envoy_types::pb::envoy::config::listener::v3::Listener;
 use envoy_types::pb::envoy::config::route::v3::RouteConfiguration;
+use envoy_types::pb::envoy::extensions::filters::http::jwt_authn::v3::JwtAuthentication;
 use gateway_ir::values::regular_expression::cache::ExpressionCache;
 use gateway_xds::table::{ResourceType, XdsResources};
-use prost::Message as _;
+use prost::Message;
 
 /// How many traces through one translation look for a similar hostname. Each search reads every Route, and a
 /// preview traces thousands of hosts that a change removes.
@@ -22,8 +23,10 @@ pub struct TraceCache {
     pub expressions: ExpressionCache,
     /// The listeners of each fleet, by IR key.
     listeners: RefCell<BTreeMap<Arc<str>, Rc<[Listener]>>>,
-    /// The last route configuration, encoded and decoded. The requests for one host mostly follow each other.
-    routes: RefCell<Option<(Vec<u8>, Rc<RouteConfiguration>)>>,
+    /// The requests for one host mostly follow each other.
+    routes: LastDecoded<RouteConfiguration>,
+    /// One filter has the providers of all Routes of a listener.
+    pub jwt_filter: LastDecoded<JwtAuthentication>,
     hostname_searches: Cell<usize>,
 }
 
@@ -32,7 +35,8 @@ impl TraceCache {
         Self {
             expressions: ExpressionCache::new(),
             listeners: RefCell::new(BTreeMap::new()),
-            routes: RefCell::new(None),
+            routes: LastDecoded::new(),
+            jwt_filter: LastDecoded::new(),
             hostname_searches: Cell::new(0),
         }
     }
@@ -58,14 +62,29 @@ impl TraceCache {
 
     /// Decodes a route configuration; `None` if `encoded` is none.
     pub fn route_configuration(&self, encoded: Vec<u8>) -> Option<Rc<RouteConfiguration>> {
-        let mut last = self.routes.borrow_mut();
+        self.routes.decode(encoded)
+    }
+}
+
+/// The last message of its type, encoded and decoded.
+#[derive(Default)]
+pub struct LastDecoded<M>(RefCell<Option<(Vec<u8>, Rc<M>)>>);
+
+impl<M: Message + Default> LastDecoded<M> {
+    const fn new() -> Self {
+        Self(RefCell::new(None))
+    }
+
+    /// Decodes `encoded`, unless it is the last message again; `None` if it is no such message.
+    pub fn decode(&self, encoded: impl AsRef<[u8]> + Into<Vec<u8>>) -> Option<Rc<M>> {
+        let mut last = self.0.borrow_mut();
         if let Some((last_encoded, decoded)) = last.as_ref()
-            && *last_encoded == encoded
+            && last_encoded == encoded.as_ref()
         {
             return Some(Rc::clone(decoded));
         }
-        let decoded = Rc::new(RouteConfiguration::decode(encoded.as_slice()).ok()?);
-        *last = Some((encoded, Rc::clone(&decoded)));
+        let decoded = Rc::new(M::decode(encoded.as_ref()).ok()?);
+        *last = Some((encoded.into(), Rc::clone(&decoded)));
         Some(decoded)
     }
 }

@@ -36,7 +36,7 @@ pub(super) fn effects(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     let host = context.input.request.host();
     let refusal = Refusal {
         cause: format!(
-            "the connection uses this listener, but another listener serves {host}; their certificates overlap, so \
+            "the connection uses this listener, which is not the one for {host}; certificates on its port overlap, so \
              HTTP/2 and HTTP/3 requests get 421"
         ),
         fix: "make the client send that host as its server name (--tls-sni), or serve both names on one listener"

@@ -14,6 +14,7 @@ mod token;
 
 use std::collections::HashMap;
 use std::net::IpAddr;
+use std::rc::Rc;
 
 use envoy_types::pb::envoy::config::common::mutation_rules::v3::header_mutation::Action as Mutation;
 use envoy_types::pb::envoy::config::core::v3::header_value_option::HeaderAppendAction;
@@ -32,7 +33,7 @@ use envoy_types::pb::envoy::extensions::filters::http::header_mutation::v3::Head
 use envoy_types::pb::envoy::extensions::filters::http::health_check::v3::HealthCheck;
 use envoy_types::pb::envoy::extensions::filters::http::jwt_authn::v3::per_route_config::RequirementSpecifier;
 use envoy_types::pb::envoy::extensions::filters::http::jwt_authn::v3::{
-    JwtAuthentication, JwtProvider, JwtRequirement, PerRouteConfig,
+    JwtAuthentication, JwtRequirement, PerRouteConfig,
 };
 use envoy_types::pb::envoy::extensions::filters::http::local_ratelimit::v3::LocalRateLimit;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_filter::ConfigType;
@@ -43,7 +44,7 @@ use envoy_types::pb::envoy::r#type::v3::fractional_percent::DenominatorType;
 use envoy_types::pb::envoy::r#type::v3::{FractionalPercent, TokenBucket};
 use envoy_types::pb::google::protobuf::{Any, Duration};
 use gateway_api::security_policy::authorization::AuthorizationAction;
-use gateway_ir::values::regular_expression::cache::ExpressionCache;
+use gateway_reports::facts::trace_cache::TraceCache;
 use gateway_reports::traffic::rule::ServedRule;
 use gateway_xds::http_filter_effects;
 use prost::Message;
@@ -100,7 +101,7 @@ pub(crate) struct ChainInput<'a> {
     pub(crate) idle_timeout: Option<Duration>,
     /// Whether the listener's filter for misdirected requests refuses it.
     pub(crate) is_misdirected: bool,
-    pub(crate) expressions: &'a ExpressionCache,
+    pub(crate) cache: &'a TraceCache,
 }
 
 /// A filter, with the request and route it applies to.
@@ -198,9 +199,9 @@ pub(crate) fn run_chain(manager: &HttpConnectionManager, input: ChainInput<'_>) 
         };
         let effects = effects(&context);
         if owner::kind_of(&filter.name) == "jwt_authn"
-            && let Some((required, providers)) = jwt_requirement(&context)
+            && let Some((required, jwt_filter)) = jwt_requirement(&context)
         {
-            result.claims = token::accepted_claims(&required, &providers, request, input.now);
+            result.claims = token::accepted_claims(&required, &jwt_filter.providers, request, input.now);
         }
 
         for mut effect in effects {
@@ -375,7 +376,7 @@ fn health_check(context: &FilterContext<'_>) -> Vec<FilterEffect> {
         && config
             .headers
             .iter()
-            .all(|header| header_mismatch(header, request, context.input.expressions).is_none());
+            .all(|header| header_mismatch(header, request, &context.input.cache.expressions).is_none());
     let passes_through = config.pass_through_mode.is_some_and(|mode| mode.value);
     if !is_health_check || passes_through {
         return Vec::new();
@@ -459,7 +460,7 @@ fn cors(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     let Some(policy) = context.route_config::<CorsPolicy>() else {
         return Vec::new();
     };
-    let Some(effect) = cors::evaluate(&policy, context.input.request, context.input.expressions) else {
+    let Some(effect) = cors::evaluate(&policy, context.input.request, &context.input.cache.expressions) else {
         return Vec::new();
     };
 
@@ -482,7 +483,7 @@ fn rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
         request: context.input.request,
         client: context.input.client,
         claims: context.claims,
-        expressions: context.input.expressions,
+        expressions: &context.input.cache.expressions,
         is_changed: !context.before.iter().all(keeps_headers),
         is_connection: false,
     };
@@ -498,7 +499,7 @@ fn pre_auth_rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
         request: context.input.request,
         client: context.input.client,
         claims: context.claims,
-        expressions: context.input.expressions,
+        expressions: &context.input.cache.expressions,
         is_changed: false,
         is_connection: false,
     };
@@ -625,25 +626,29 @@ fn basic_auth(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     }]
 }
 
-/// What the JWT filter requires for the route, and its providers.
-fn jwt_requirement(context: &FilterContext<'_>) -> Option<(JwtRequirement, HashMap<String, JwtProvider>)> {
-    let JwtAuthentication {
-        providers,
-        mut requirement_map,
-        ..
-    } = context.filter_config()?;
+/// What the JWT filter requires for the route, and the filter, which has the providers.
+fn jwt_requirement(context: &FilterContext<'_>) -> Option<(JwtRequirement, Rc<JwtAuthentication>)> {
+    let Some(ConfigType::TypedConfig(config)) = &context.filter.config_type else {
+        return None;
+    };
+    let filter = context.input.cache.jwt_filter.decode(config.value.as_slice())?;
     let RequirementSpecifier::RequirementName(name) = context.route_config::<PerRouteConfig>()?.requirement_specifier?
     else {
         return None;
     };
-    Some((requirement_map.remove(&name)?, providers))
+    Some((filter.requirement_map.get(&name)?.clone(), filter))
 }
 
 fn token(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    let Some((required, providers)) = jwt_requirement(context) else {
+    let Some((required, jwt_filter)) = jwt_requirement(context) else {
         return vec![FilterEffect::unsure(token::REQUIRED)];
     };
-    match token::effect(&required, &providers, context.input.request, context.input.now) {
+    match token::effect(
+        &required,
+        &jwt_filter.providers,
+        context.input.request,
+        context.input.now,
+    ) {
         Some(effect) => vec![effect],
         None => Vec::new(),
     }

@@ -11,7 +11,7 @@ use std::sync::LazyLock;
 
 use gateway_ir::listener::http::HttpListener;
 
-use super::host_guards::WELL_FORMED_HOST;
+use super::host_guards::{MAX_LISTED_LISTENERS, WELL_FORMED_HOST};
 use crate::http_filters::kind;
 use crate::message::encode::pack;
 use crate::message::pb::cncf::r#type::matcher::v3::Matcher;
@@ -30,7 +30,6 @@ use crate::telemetry::request_log::MISDIRECTED_ROUTE;
 
 pub(crate) const FILTER: &str = "envoy.filters.http.misdirected";
 pub(crate) const MALFORMED_HOST_FILTER: &str = "envoy.filters.http.malformed_host";
-const UNROUTED_SUFFIX: &str = "/unrouted";
 
 /// The hostnames of the TLS listeners on one port.
 pub(crate) type TlsHostnames = BTreeSet<String>;
@@ -47,12 +46,13 @@ fn overlapping_hostnames<'a>(listener: &'a HttpListener, port: &'a TlsHostnames)
         .filter(|name| listener.tls_overlaps && !listener.hostnames.contains(name))
 }
 
-/// The names of other listeners for which `listener` can have no routes.
+/// The names of other listeners for which `listener` can have no routes. On a port with many, `*` stands for them.
 pub(crate) fn misdirected_hostnames(listener: &HttpListener, port: &TlsHostnames) -> Vec<String> {
-    overlapping_hostnames(listener, port)
-        .filter(|name| !listener.covers(name))
-        .cloned()
-        .collect()
+    let mut names = overlapping_hostnames(listener, port).filter(|name| !listener.covers(name));
+    if port.len() > MAX_LISTED_LISTENERS && names.next().is_some() {
+        return vec!["*".to_owned()];
+    }
+    names.cloned().collect()
 }
 
 /// The virtual host for `domains`. Only HTTP/1.1 requests get as far as its 404.
@@ -67,12 +67,7 @@ pub(crate) fn guard_host(route_config: &str, domains: Vec<String>) -> VirtualHos
 
 /// The virtual host of `route_config` for the `domains` of listeners that have no route for them.
 pub(crate) fn unrouted_host(route_config: &str, domains: Vec<String>) -> VirtualHost {
-    refusing_host(format!("{route_config}{UNROUTED_SUFFIX}"), domains, 404)
-}
-
-/// Whether `host` is such a virtual host.
-pub fn is_unrouted_host(host: &VirtualHost) -> bool {
-    is_misdirected_host(host) && host.name.ends_with(UNROUTED_SUFFIX)
+    refusing_host(format!("{route_config}/unrouted"), domains, 404)
 }
 
 fn refusing_host(name: String, domains: Vec<String>, status: u32) -> VirtualHost {
@@ -120,8 +115,8 @@ pub(crate) fn filter(listener: &HttpListener, port: &TlsHostnames) -> Option<Htt
     let mut is_for_other_listener = vec![all_of(is_foreign)?];
 
     // Or its host belongs to another listener, although a wildcard of this listener matches it.
-    let covered_hostnames = other_hostnames.filter(|name| listener.covers(name));
-    if let Some(is_covered) = host_is(covered_hostnames) {
+    let has_wildcard = listener.hostnames.iter().any(|name| name.starts_with('*'));
+    if has_wildcard && let Some(is_covered) = host_is(other_hostnames.filter(|name| listener.covers(name))) {
         is_for_other_listener.push(is_covered);
     }
 
