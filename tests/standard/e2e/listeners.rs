@@ -207,7 +207,8 @@ async fn many_listeners_of_one_certificate_return_421_for_other_hosts_and_404_fo
         ("l0.example.com", "l0.example.com", 200),
         ("l0.example.com", "l69.example.com", 421),
         ("l69.example.com", "l0.example.com", 421),
-        ("l69.example.com", "example.net", 421),
+        ("l69.example.com", "unknown.example.com", 421),
+        ("l69.example.com", "example.net", 404),
         ("l69.example.com", "l69.example.com", 404),
     ] {
         let received = wait::until(name, async || over_http2(&authority, port, name, host).await).await;

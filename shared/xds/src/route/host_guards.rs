@@ -26,7 +26,7 @@ use crate::hostname_index::HostnameIndex;
 pub(super) const WELL_FORMED_HOST: &str = r"(\[[0-9A-Za-z:.%]+\]|([0-9A-Za-z_-]+\.)*[0-9A-Za-z_-]*)(:[0-9]*)?";
 
 /// The most listeners on a port that each know all the others' hostnames. The size of those lists is quadratic.
-pub(super) const MAX_LISTED_LISTENERS: usize = 64;
+const MAX_LISTED_LISTENERS: usize = 64;
 
 /// Whether a listener that rejects a malformed Host accepts `host`.
 pub fn is_well_formed_host(host: &str) -> bool {

@@ -6,12 +6,12 @@
 //! Therefore most names of other listeners are in a virtual host, and the filter only lists those that the listener's own
 //! wildcard covers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use gateway_ir::listener::http::HttpListener;
 
-use super::host_guards::{MAX_LISTED_LISTENERS, WELL_FORMED_HOST};
+use super::host_guards::WELL_FORMED_HOST;
 use crate::http_filters::kind;
 use crate::message::encode::pack;
 use crate::message::pb::cncf::r#type::matcher::v3::Matcher;
@@ -30,29 +30,55 @@ use crate::telemetry::request_log::MISDIRECTED_ROUTE;
 
 pub(crate) const FILTER: &str = "envoy.filters.http.misdirected";
 pub(crate) const MALFORMED_HOST_FILTER: &str = "envoy.filters.http.malformed_host";
+/// The most hostnames of one parent domain that are listed singly. Each listener has the list, so the sum is quadratic.
+const MAX_LISTED_SIBLINGS: usize = 64;
 
 /// The hostnames of the TLS listeners on one port.
-pub(crate) type TlsHostnames = BTreeSet<String>;
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct TlsHostnames {
+    all: BTreeSet<String>,
+    /// The same, with one wildcard in place of too many siblings.
+    listed: BTreeSet<String>,
+}
 
 /// The hostnames of the TLS listeners among those of a `port`.
 pub(crate) fn tls_hostnames(port: &[&HttpListener]) -> TlsHostnames {
     let with_tls = port.iter().filter(|listener| listener.tls.is_some());
-    with_tls.flat_map(|listener| &listener.hostnames).cloned().collect()
+    let all: BTreeSet<String> = with_tls.flat_map(|listener| &listener.hostnames).cloned().collect();
+
+    let mut by_parent: BTreeMap<Option<&str>, Vec<&String>> = BTreeMap::new();
+    for name in &all {
+        let parent = name.trim_start_matches("*.").split_once('.').map(|(_, parent)| parent);
+        by_parent.entry(parent).or_default().push(name);
+    }
+    let mut listed = BTreeSet::new();
+    for (parent, siblings) in by_parent {
+        if let Some(parent) = parent
+            && siblings.len() > MAX_LISTED_SIBLINGS
+        {
+            listed.insert(format!("*.{parent}"));
+        } else {
+            listed.extend(siblings.into_iter().cloned());
+        }
+    }
+    TlsHostnames { all, listed }
 }
 
-/// The hostnames of the port's other TLS listeners, if the certificates of `listener` overlap with theirs.
-fn overlapping_hostnames<'a>(listener: &'a HttpListener, port: &'a TlsHostnames) -> impl Iterator<Item = &'a String> {
+/// Those names of a `port` that are other listeners', if the certificates of `listener` overlap with theirs.
+fn overlapping_hostnames<'a>(
+    listener: &'a HttpListener,
+    port: &'a BTreeSet<String>,
+) -> impl Iterator<Item = &'a String> {
     port.iter()
         .filter(|name| listener.tls_overlaps && !listener.hostnames.contains(name))
 }
 
-/// The names of other listeners for which `listener` can have no routes. On a port with many, `*` stands for them.
+/// The names of other listeners for which `listener` can have no routes.
 pub(crate) fn misdirected_hostnames(listener: &HttpListener, port: &TlsHostnames) -> Vec<String> {
-    let mut names = overlapping_hostnames(listener, port).filter(|name| !listener.covers(name));
-    if port.len() > MAX_LISTED_LISTENERS && names.next().is_some() {
-        return vec!["*".to_owned()];
-    }
-    names.cloned().collect()
+    overlapping_hostnames(listener, &port.listed)
+        .filter(|name| !listener.covers(name))
+        .cloned()
+        .collect()
 }
 
 /// The virtual host for `domains`. Only HTTP/1.1 requests get as far as its 404.
@@ -104,7 +130,7 @@ pub(crate) fn filter(listener: &HttpListener, port: &TlsHostnames) -> Option<Htt
     static SHARES_CONNECTIONS: LazyLock<Option<Predicate>> =
         LazyLock::new(|| cel_predicate("request.protocol in ['HTTP/2', 'HTTP/3']").ok());
 
-    let mut other_hostnames = overlapping_hostnames(listener, port).peekable();
+    let mut other_hostnames = overlapping_hostnames(listener, &port.all).peekable();
     other_hostnames.peek()?;
 
     // The request was routed to the virtual host for other listeners' names, and its host isn't one of this listener.
@@ -146,7 +172,7 @@ pub fn is_misdirected_over_http2(
         .filter(|other| other.core.port == listener.core.port)
         .collect();
     let port = tls_hostnames(&on_same_port);
-    overlapping_hostnames(listener, &port).any(|name| listener.covers(name) && matches_host(name))
+    overlapping_hostnames(listener, &port.all).any(|name| listener.covers(name) && matches_host(name))
 }
 
 /// The filter that answers requests with a malformed Host.
