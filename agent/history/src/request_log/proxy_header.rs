@@ -24,6 +24,9 @@ pub(super) fn cause_at_listener(connection: &ConnectionLine<'_>, xds: Option<&Xd
 
 /// Whether the header is all that Envoy needs on `port` to choose a filter chain. With TLS, it also needs the client's hello.
 fn awaits_only_proxy_header(xds: &Xds, port: u16) -> bool {
+    if xds.http.iter().any(|listener| listener.core.port == u32::from(port)) {
+        return false;
+    }
     let mut requires_header = false;
     for listener in xds.tcp.iter().filter(|listener| listener.core.port == u32::from(port)) {
         if listener.tls.is_some() || listener.routes.iter().any(|route| route.tls.is_some()) {

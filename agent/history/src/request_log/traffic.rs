@@ -22,7 +22,7 @@ pub(super) struct Traffic {
     compacted: Moment,
 }
 
-/// When the last interval of `history` with a success began, unless a request has failed since.
+/// When the last interval of `history` with a success began, unless a later interval has a failure.
 fn closing_success(history: &RuleHistory) -> Option<Moment> {
     for interval in history.intervals_without_latencies().iter().rev() {
         let counts = &interval.counts;

@@ -120,14 +120,16 @@ pub(super) fn latency_rise(before: &TrafficCounts, after: &TrafficCounts, min_ev
     (!served_far_less(before, after) && thresholds(&after.latencies).any(has_risen)).then_some(rise)
 }
 
-/// Whether `rise` is due to short bursts of requests, between which the latency is as before. A quiet Route has too few
+/// Whether `rise` is due to new, short bursts of requests, between which the latency is as before. A quiet Route has too few
 /// requests after a burst to show that the rise has ended.
 fn is_only_in_bursts(series: &Series<'_>, rise: &Rise, usual: ArrivalPattern) -> bool {
-    let since_onset = series.intervals.iter().filter(|interval| interval.start >= rise.onset);
-    let bursts: Vec<&Interval> = since_onset
-        .clone()
-        .filter(|interval| usual.is_burst(interval))
-        .collect();
+    let onset = series.intervals.partition_point(|interval| interval.start < rise.onset);
+    let (earlier, since_onset) = series.intervals.split_at(onset);
+    // If bursts are usual, the rise compares like with like.
+    if earlier.iter().any(|interval| usual.is_burst(interval)) {
+        return false;
+    }
+    let bursts: Vec<&Interval> = since_onset.iter().filter(|interval| usual.is_burst(interval)).collect();
     let burst_seconds: u64 = bursts.iter().map(|burst| burst.seconds).sum();
     if bursts.is_empty() || burst_seconds >= CLIENT_JOB_SECONDS.max(rise.end.saturating_sub(rise.onset) / 2) {
         return false;

@@ -61,9 +61,9 @@ impl ArrivalPattern {
         self.requests * seconds as f64 / self.seconds
     }
 
-    /// Whether `interval` has several times the usual requests, and more than two visits would add.
+    /// Whether `interval` has several times as many successes as usual requests, and more than two visits would add.
     pub(super) fn is_burst(self, interval: &Interval) -> bool {
-        interval.counts.total().estimated as f64 > 4.0 * self.expected_in(interval.seconds) + 2.0 * MAX_VISIT
+        interval.counts.succeeded.estimated as f64 > 4.0 * self.expected_in(interval.seconds) + 2.0 * MAX_VISIT
     }
 
     /// The evidence that `seen` requests in the following `seconds` are fewer than usual, as a log-likelihood ratio.

@@ -66,6 +66,16 @@ fn slow_batch_job_on_a_quiet_route_warns_only_if_the_visitors_stay_slow() {
 }
 
 #[test]
+fn route_with_only_a_batch_job_warns_if_the_job_stays_slow() {
+    let mut traffic = Recording::new(0);
+    for milliseconds in [40, 40, 1_000] {
+        traffic.send_evenly(250, 200, |_| OK.after(milliseconds)).wait(850);
+    }
+    traffic.send_evenly(250, 200, |_| OK.after(1_000));
+    assert_ne!(traffic.verdict(&shop_among_many_routes()), "✓");
+}
+
+#[test]
 fn stray_error_of_a_quiet_route_changes_no_verdict() {
     let mut traffic = visited();
     assert_eq!(traffic.send_evenly(1, 100, |_| ERROR).verdict(&shop()), "✓");
