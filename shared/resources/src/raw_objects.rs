@@ -165,13 +165,10 @@ impl RawObjects {
 
     /// The look-ups whose result differs between `self` and `newer`.
     pub(super) fn changed_lookups<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = LookupKey> {
-        self.by_target.diff(&newer.by_target).map(|item| match item {
-            DiffItem::Add((lookup, _), _)
-            | DiffItem::Remove((lookup, _), _)
-            | DiffItem::Update {
-                new: ((lookup, _), _), ..
-            } => lookup.clone(),
-        })
+        // A diff of `by_target` would compare a policy once for each of its targets.
+        self.changed(newer)
+            .flat_map(|id| self.by_id.get(id).into_iter().chain(newer.by_id.get(id)))
+            .flat_map(|object| lookups_for(object))
     }
 }
 
