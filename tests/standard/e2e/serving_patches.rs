@@ -165,7 +165,7 @@ async fn restart_before_the_quarantine_of(host: &mut StandaloneAgent, policy: &s
     .await;
 
     host.kill_agent();
-    std::fs::remove_file(saved).unwrap();
+    std::fs::remove_file(saved).expect("the quarantine is saved");
     host.write("wiki.yaml", &[&route("wiki", &["wiki"])]);
     host.start_agent();
     expect(host, "wiki.example.com/", 200).await;
