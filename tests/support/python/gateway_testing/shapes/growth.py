@@ -108,7 +108,6 @@ STEEP = [
             "merged-gateways",
         ),
     ),
-    Steep("Up to 200 requests are traced through a filter that has all items.", ("analyze",), ("jwt-providers",)),
     Steep("Up to 16 requests are traced to a Route that has all items.", ("analyze",), ("refused-route",)),
 ]
 
