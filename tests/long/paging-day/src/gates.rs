@@ -2,9 +2,7 @@
 
 use anyhow::Context as _;
 use gateway_findings::query::ExplainKind;
-use gateway_inspect::timeline::{
-    DiscountedObservation, ObservationQuery, ObservationState, ObservedResult, TimelineScope, observe_and_discount,
-};
+use gateway_inspect::timeline::{ObservationQuery, ObservationState, ObservedResult, TimelineScope, observe};
 
 use crate::agent::{SimulatedAgent, milliseconds, route_id};
 use crate::backends::{Backends, FaultKind};
@@ -58,19 +56,10 @@ impl Gates {
         };
         let observed = agent.query(now, Some(route), |context, history| {
             let scope = TimelineScope::of(context, ExplainKind::Route(id.kind), &id.key);
-            observe_and_discount(context, &scope, history, &[], query, &mut self.state)
+            observe(context, &scope, history, &[], query, &mut self.state)
         });
-        let DiscountedObservation {
-            mut observation,
-            discounted,
-        } = observed.context("the clock is out of range")?;
+        let observation = observed.context("the clock is out of range")?;
         if elapsed == OBSERVED_SECONDS {
-            // The command looks up these refusals in the access log, which shows that their paths worked before.
-            let has_discounted_404 = discounted.iter().any(|(status, _)| *status == 404);
-            if has_discounted_404 && harm == Some(&FaultKind::LosesHalfItsPaths) {
-                println!("{now} s: the gate on {} needs the access log", id.key);
-                observation.result = ObservedResult::Worse;
-            }
             let (ratio, expected) = match harm {
                 Some(_) => (&mut score.harmful_stopped, ObservedResult::Worse),
                 None => (&mut score.harmless_passed, ObservedResult::NoWorse),
