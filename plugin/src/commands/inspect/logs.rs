@@ -11,7 +11,7 @@ use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::login_failure::line_without_quotes;
 use gateway_findings::escape::one_line;
 use gateway_findings::shell::ShellCommand;
-use gateway_inspect::access_log::{AccessLogReader, AccessLogRequest, AccessLogSetup, LogSelection};
+use gateway_inspect::access_log::{AccessLogReader, AccessLogRequest, AccessLogSetup, LogSelection, SEARCHED_TAIL};
 use gateway_plugin_input::exit::{CommandResult, Exit, Failure};
 use gateway_proto::v1::logs_response::What;
 use gateway_proto::v1::{LogLines, LogsRequest, Pods, Target};
@@ -34,9 +34,6 @@ use crate::render::text::width;
 
 /// The default for `--tail` without a filter.
 const DEFAULT_TAIL: u32 = 100;
-
-/// How many lines of each proxy a filter searches. That is more than the kubelet keeps in one file by default.
-pub(super) const SEARCHED_TAIL: u32 = 50_000;
 
 /// The name of the proxy container.
 const ENVOY: &str = "envoy";

@@ -8,7 +8,7 @@ use gateway_api::kinds::is_route_kind;
 use gateway_evidence::history::HISTORY_SECONDS;
 use gateway_findings::report::ReportedObject;
 use gateway_findings::words::age;
-use gateway_inspect::access_log::{AccessLogReader, LogSelection, by_path};
+use gateway_inspect::access_log::{AccessLogReader, LogSelection, SEARCHED_TAIL, by_path};
 use gateway_inspect::timeline::{RowKind, Timeline};
 use gateway_inspect::traffic::{Sample, Traffic};
 use gateway_inspect::trends::{self, Trends};
@@ -310,7 +310,7 @@ fn count_paths(args: &Stats, client: &QueryClient<'_>, target: Option<&Target>) 
     });
     let request = LogsRequest {
         target: target.cloned(),
-        tail: u64::from(logs::SEARCHED_TAIL),
+        tail: u64::from(SEARCHED_TAIL),
         follow: false,
     };
     let mut requests = Vec::new();

@@ -1,7 +1,6 @@
 //! `wait`: waits until the current generation of each object reaches a given stage.
 
 mod condition;
-mod discounted;
 mod observe;
 mod progress;
 

@@ -4,14 +4,14 @@ use std::time::{Duration, Instant};
 
 use gateway_findings::shell::ShellCommand;
 use gateway_findings::words::{age, count};
-use gateway_inspect::timeline::{DiscountedObservation, Observation, ObservedPeriod, ObservedResult};
+use gateway_inspect::timeline::{DiscountedObservation, Observation, ObservedPeriod, ObservedResult, judge_discounted};
 use gateway_plugin_input::exit::{Exit, Failure};
 use gateway_proto::v1::ObserveRequest;
 
-use super::discounted;
 use super::progress::WaitTarget;
 use crate::args::connection::ConnectionFlags;
 use crate::client::{QueryClient, RunningAgent, target};
+use crate::commands::inspect::logs;
 use crate::installation::waiting::progress::StepProgress;
 use crate::render::journey::duration;
 use crate::render::printer::Printer;
@@ -54,12 +54,13 @@ pub(super) fn run(
     step.update(&format!("observing for {}", age(period.as_secs())), printer);
     let observations = match poll_until_end(agent, &mut request, length, &step) {
         Ok(observations) => {
-            let judge = |(observed, target)| discounted::judge(observed, client, connection, target);
-            observations
-                .into_iter()
-                .zip(&request.targets)
-                .map(judge)
-                .collect::<Vec<_>>()
+            let mut judged = Vec::new();
+            for (observed, target) in observations.into_iter().zip(&request.targets) {
+                judged.push(judge_discounted(observed, || {
+                    logs::requests_with_paths(client, connection, target).map_err(|failure| failure.short_reason())
+                }));
+            }
+            judged
         }
         Err(failure) => {
             step.end(

@@ -11,3 +11,6 @@ pub use self::paths::by_path;
 pub use self::reader::{AccessLogReader, LogCoverage, LogSelection};
 pub use self::request::AccessLogRequest;
 pub use self::setup::{AccessLogFormat, AccessLogSetup};
+
+/// How many lines of each proxy a filter searches. That is more than the kubelet keeps in one file by default.
+pub const SEARCHED_TAIL: u32 = 50_000;

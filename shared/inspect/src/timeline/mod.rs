@@ -3,6 +3,7 @@
 
 mod assembly;
 mod change;
+mod discounted;
 mod document;
 mod incidents;
 mod observation;
@@ -15,6 +16,7 @@ mod tally;
 mod tests;
 
 pub use self::assembly::{TimelineQuery, timeline, traffic_rows};
+pub use self::discounted::judge_discounted;
 pub use self::document::{
     Incident, IncidentKind, MeanTime, OutcomeCount, RowKind, Timeline, TimelineEvent, TimelineRow, TrafficSeries,
     TrafficStep, TrafficTotals,

@@ -105,6 +105,7 @@ fn log_line(response: &Response) -> String {
         status,
         milliseconds,
         endpoint,
+        page: _,
     } = response;
     let Some(route) = request.route else {
         return "404 NR 0 - - - route_not_found -".to_owned();

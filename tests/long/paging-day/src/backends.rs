@@ -10,6 +10,8 @@ use crate::score::Score;
 /// The Routes that share one Service.
 pub(crate) const SHARED: Range<usize> = 60..100;
 pub(crate) const MIN_ROUTES: usize = SHARED.end;
+/// How many pages each Route has.
+const PAGES: u8 = 20;
 const STRAY_ERRORS: f64 = 0.001;
 /// For how long after its first success a Route may still have a warning.
 const AFTERMATH_SECONDS: u64 = 5 * 60;
@@ -46,6 +48,8 @@ pub(crate) struct Response {
     pub(crate) milliseconds: u64,
     /// One of three.
     pub(crate) endpoint: usize,
+    /// The page of its Route that was requested, unless the request was for one that never existed.
+    pub(crate) page: u8,
 }
 
 struct Backend {
@@ -62,6 +66,7 @@ pub(crate) struct Backends {
     /// The planned ones, and then those of harmful changes.
     faults: Vec<Fault>,
     planned: usize,
+    pages: Rng,
 }
 
 impl Backends {
@@ -71,6 +76,7 @@ impl Backends {
             by_route: Vec::new(),
             faults: Vec::new(),
             planned: 0,
+            pages: rng.clone(),
         };
         for _ in 0..routes {
             backends.by_route.push(Backend {
@@ -113,6 +119,7 @@ impl Backends {
             status: Some(404),
             milliseconds: 0,
             endpoint: rng.usize(..3),
+            page: self.pages.u8(..PAGES),
         };
         let Some((route, backend)) = request
             .route
@@ -138,9 +145,14 @@ impl Backends {
             FaultKind::RefusesAll => (response.status, response.milliseconds) = (None, 1),
             FaultKind::FailsAll => response.status = Some(500),
             FaultKind::FailsAFifth if rng.f64() < 0.2 => response.status = Some(500),
-            FaultKind::LosesHalfItsPaths if rng.bool() => response.status = Some(404),
+            // The pages of the lower half are lost.
+            FaultKind::LosesHalfItsPaths if rng.bool() => {
+                response.page /= 2;
+                response.status = Some(404);
+            }
+            FaultKind::LosesHalfItsPaths => response.page = (PAGES + response.page) / 2,
             FaultKind::Slow => response.milliseconds = 5 * response.milliseconds + 500,
-            FaultKind::FailsAFifth | FaultKind::LosesHalfItsPaths => {}
+            FaultKind::FailsAFifth => {}
         }
         response
     }

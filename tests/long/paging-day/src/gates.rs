@@ -2,10 +2,13 @@
 
 use anyhow::Context as _;
 use gateway_findings::query::ExplainKind;
-use gateway_inspect::timeline::{ObservationQuery, ObservationState, ObservedResult, TimelineScope, observe};
+use gateway_inspect::timeline::{
+    ObservationQuery, ObservationState, ObservedResult, TimelineScope, judge_discounted, observe_and_discount,
+};
 
 use crate::agent::{SimulatedAgent, milliseconds, route_id};
 use crate::backends::{Backends, FaultKind};
+use crate::proxy_log::ProxyLog;
 use crate::score::Score;
 
 const PERIOD_SECONDS: u64 = 600;
@@ -27,6 +30,7 @@ impl Gates {
         &mut self,
         now: u64,
         agent: &mut SimulatedAgent,
+        proxy_log: &ProxyLog,
         backends: &mut Backends,
         score: &mut Score,
     ) -> anyhow::Result<()> {
@@ -56,10 +60,11 @@ impl Gates {
         };
         let observed = agent.query(now, Some(route), |context, history| {
             let scope = TimelineScope::of(context, ExplainKind::Route(id.kind), &id.key);
-            observe(context, &scope, history, &[], query, &mut self.state)
+            observe_and_discount(context, &scope, history, &[], query, &mut self.state)
         });
-        let observation = observed.context("the clock is out of range")?;
+        let observed = observed.context("the clock is out of range")?;
         if elapsed == OBSERVED_SECONDS {
+            let observation = judge_discounted(observed, || Ok(proxy_log.requests_to(route)));
             let (ratio, expected) = match harm {
                 Some(_) => (&mut score.harmful_stopped, ObservedResult::Worse),
                 None => (&mut score.harmless_passed, ObservedResult::NoWorse),

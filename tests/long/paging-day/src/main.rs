@@ -7,6 +7,7 @@ mod alarms;
 mod backends;
 mod clients;
 mod gates;
+mod proxy_log;
 mod score;
 
 use std::path::PathBuf;
@@ -22,6 +23,7 @@ use crate::alarms::OnCall;
 use crate::backends::{Backends, MIN_ROUTES};
 use crate::clients::Clients;
 use crate::gates::Gates;
+use crate::proxy_log::ProxyLog;
 use crate::score::Score;
 
 /// The time between two rounds of the judge, each with a `status` query.
@@ -57,6 +59,7 @@ fn simulate(args: &Args) -> anyhow::Result<Score> {
     let mut clients = Clients::new(rng, args.routes, f64::from(args.rate), log);
     let mut backends = Backends::new(rng, args.routes, seconds);
     let mut agent = SimulatedAgent::new(args.routes);
+    let mut proxy_log = ProxyLog::default();
     let mut on_call = OnCall::new();
     let mut gates = Gates::default();
     let mut score = Score::default();
@@ -76,12 +79,13 @@ fn simulate(args: &Args) -> anyhow::Result<Score> {
         }
         score.requests += responses.len();
         agent.record(second, &responses);
+        proxy_log.record(second, &responses);
 
         let now = second + 1;
         if rng.usize(..ROLLOUT_SECONDS) < args.routes {
             agent.note_rollout(rng.usize(..args.routes), now);
         }
-        gates.advance(now, &mut agent, &mut backends, &mut score)?;
+        gates.advance(now, &mut agent, &proxy_log, &mut backends, &mut score)?;
         if now % ROUND_SECONDS == 0 {
             on_call.check(now, &agent, &mut backends, &mut score);
         }

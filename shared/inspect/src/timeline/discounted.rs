@@ -1,20 +1,16 @@
 //! Judges the refusals that an observation discounts, by their paths in the access log.
 
 use gateway_findings::words::list;
-use gateway_inspect::access_log::lost_paths::{RefusedPaths, refused_paths};
-use gateway_inspect::timeline::{DiscountedObservation, Observation, ObservedResult};
-use gateway_proto::v1::Target;
 
-use crate::args::connection::ConnectionFlags;
-use crate::client::QueryClient;
-use crate::commands::inspect::logs;
+use super::observation::{DiscountedObservation, Observation, ObservedResult};
+use crate::access_log::AccessLogRequest;
+use crate::access_log::lost_paths::{RefusedPaths, refused_paths};
 
-/// The observation of `target`, which passes only if the paths of its discounted requests never worked.
-pub(super) fn judge(
+/// The observation, which passes only if the paths of its discounted requests never worked. `read_log` is called only if
+/// there are such requests. It returns the logged requests of the observed object, or why they are unknown.
+pub fn judge_discounted(
     observed: DiscountedObservation,
-    client: &QueryClient<'_>,
-    connection: &ConnectionFlags,
-    target: &Target,
+    read_log: impl FnOnce() -> Result<Vec<AccessLogRequest>, String>,
 ) -> Observation {
     let DiscountedObservation {
         mut observation,
@@ -24,7 +20,7 @@ pub(super) fn judge(
         return observation;
     }
 
-    let requests = logs::requests_with_paths(client, connection, target);
+    let requests = read_log();
     let since = observation.after.from;
     let before = observation.change.as_ref().map_or(since, |change| change.at.min(since));
     for (status, rise) in discounted {
@@ -46,7 +42,7 @@ pub(super) fn judge(
                 continue;
             }
             Ok(RefusedPaths::Unknown) => "the access log has too few of the paths".to_owned(),
-            Err(failure) => failure.short_reason(),
+            Err(reason) => reason.clone(),
         };
         if observation.result == ObservedResult::NoWorse {
             observation.result = ObservedResult::Incomplete;
