@@ -1,6 +1,7 @@
 //! Finds the clients of a plain TCP listener that wait without a PROXY protocol header.
 
 use gateway_evidence::cause::Cause;
+use gateway_ir::listener::client_settings::ProxyProtocolSettings;
 use gateway_ir::xds::Xds;
 use gateway_xds::request_log::ConnectionLine;
 
@@ -32,10 +33,7 @@ fn awaits_only_proxy_header(xds: &Xds, port: u16) -> bool {
         if listener.tls.is_some() || listener.routes.iter().any(|route| route.tls.is_some()) {
             return false;
         }
-        requires_header |= listener
-            .proxy_protocol
-            .as_ref()
-            .is_some_and(|settings| !settings.optional);
+        requires_header |= ProxyProtocolSettings::is_required(listener.proxy_protocol.as_ref());
     }
     requires_header
 }

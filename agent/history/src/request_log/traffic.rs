@@ -26,7 +26,7 @@ pub(super) struct Traffic {
 fn closing_success(history: &RuleHistory) -> Option<Moment> {
     for interval in history.intervals_without_latencies().iter().rev() {
         let counts = &interval.counts;
-        if counts.succeeded.estimated + counts.with_effect(CauseEffect::Answer).estimated > 0 {
+        if counts.answered() > 0 {
             return Some(Moment::from_milliseconds(interval.start * 1000));
         }
         if counts.with_effect(CauseEffect::Failure).estimated > 0 {

@@ -97,6 +97,12 @@ impl TrafficCounts {
         total
     }
 
+    /// How many show that the backend works.
+    #[doc(hidden)]
+    pub fn answered(&self) -> u64 {
+        self.succeeded.estimated + self.with_effect(CauseEffect::Answer).estimated
+    }
+
     /// Those whose outcome has `effect`.
     pub fn with_effect(&self, effect: CauseEffect) -> SampledCount {
         let mut sum = SampledCount::default();

@@ -120,8 +120,8 @@ pub(super) fn latency_rise(before: &TrafficCounts, after: &TrafficCounts, min_ev
     (!served_far_less(before, after) && thresholds(&after.latencies).any(has_risen)).then_some(rise)
 }
 
-/// Whether `rise` is due to new, short bursts of requests, between which the latency is as before. A quiet Route has too few
-/// requests after a burst to show that the rise has ended.
+/// Whether only new, short bursts of requests show `rise`. A quiet Route has too few requests after a burst to show that the
+/// rise has ended, and a job whose earlier run isn't in the history has no latency to compare with.
 fn is_only_in_bursts(series: &Series<'_>, rise: &Rise, usual: ArrivalPattern) -> bool {
     let onset = series.intervals.partition_point(|interval| interval.start < rise.onset);
     let (earlier, since_onset) = series.intervals.split_at(onset);
@@ -194,6 +194,9 @@ impl TrafficJudge {
 
     /// Whether `rise` is as short as a hiccup or, if additional requests can explain it, as a batch job.
     fn may_be_passing(&self, series: &Series<'_>, rise: &Rise, latency: LatencyRise) -> bool {
+        if !self.suspects_clients(rise.onset) {
+            return false;
+        }
         let seconds = rise.end.min(series.now).saturating_sub(rise.onset);
         let usual = ArrivalPattern::before(series.intervals, rise.onset, |counts| counts.total().estimated);
         let has_more_requests =
@@ -205,7 +208,7 @@ impl TrafficJudge {
             HICCUP_SECONDS
         };
         let comes_with_jobs = has_more_requests && (rise.is_intermittent || is_only_in_bursts(series, rise, usual));
-        self.suspects_clients(rise.onset) && (seconds < longest || comes_with_jobs)
+        seconds < longest || comes_with_jobs
     }
 
     /// How much slower the recent requests of `endpoint` are than `siblings`, those of the other endpoints of its backend.

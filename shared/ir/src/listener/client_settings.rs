@@ -42,6 +42,14 @@ pub struct ProxyProtocolSettings {
     pub optional: bool,
 }
 
+impl ProxyProtocolSettings {
+    /// Whether a listener with these `settings` refuses connections without the header.
+    #[doc(hidden)]
+    pub fn is_required(settings: Option<&Self>) -> bool {
+        settings.is_some_and(|settings| !settings.optional)
+    }
+}
+
 /// Treatment of the `x-forwarded-client-cert` header.
 #[apply(ir_struct!)]
 pub struct XForwardedClientCert {

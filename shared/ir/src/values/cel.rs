@@ -154,12 +154,11 @@ fn check_unary_operators(expression: &str) -> Result<(), String> {
     }
 }
 
-const fn ends_operand(kind: TokenKind) -> bool {
+/// Whether a token of this `kind` is a constant.
+pub const fn is_literal(kind: TokenKind) -> bool {
     matches!(
         kind,
-        TokenKind::TokIdent
-            | TokenKind::TokReservedWord
-            | TokenKind::TokInt
+        TokenKind::TokInt
             | TokenKind::TokUint
             | TokenKind::TokFloat
             | TokenKind::TokString
@@ -167,10 +166,17 @@ const fn ends_operand(kind: TokenKind) -> bool {
             | TokenKind::TokTrue
             | TokenKind::TokFalse
             | TokenKind::TokNull
-            | TokenKind::TokRightParen
-            | TokenKind::TokRightBracket
-            | TokenKind::TokRightBrace
     )
+}
+
+const fn ends_operand(kind: TokenKind) -> bool {
+    use TokenKind::{TokIdent, TokReservedWord, TokRightBrace, TokRightBracket, TokRightParen};
+
+    is_literal(kind)
+        || matches!(
+            kind,
+            TokIdent | TokReservedWord | TokRightParen | TokRightBracket | TokRightBrace
+        )
 }
 
 /// Checks the calls in `tree`, and that it has at most `levels`.

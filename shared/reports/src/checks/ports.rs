@@ -12,6 +12,7 @@ use gateway_findings::catalogue::{CLIENT_CHOOSES_ADDRESS, CONTAINER_PORT_SENT, S
 use gateway_findings::problem::Problem;
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::ReportedObject;
+use gateway_ir::listener::client_settings::ProxyProtocolSettings;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::listener::layer4::Layer4Route;
 use gateway_ir::route::http::HttpRoute;
@@ -247,7 +248,7 @@ fn port_mapping(context: &ExplainContext<'_>, ir_key: &str, listener: &ListenerD
         (&tcp.core, &tcp.proxy_protocol)
     };
     // A load balancer's PROXY header replaces the local port.
-    let requires_proxy_header = proxy_protocol.as_ref().is_some_and(|settings| !settings.optional);
+    let requires_proxy_header = ProxyProtocolSettings::is_required(proxy_protocol.as_ref());
     if requires_proxy_header || i64::from(core.port) == i64::from(listener.port) {
         return None;
     }

@@ -6,6 +6,7 @@ use cel::common::ast::{
     CallExpr, EntryExpr, Expr, IdedEntryExpr, IdedExpr, ListExpr, LiteralValue, MapExpr, SelectExpr, operators,
 };
 use cel::parser::pratt_parser::{Lexer, TokenKind};
+use gateway_ir::values::cel::is_literal;
 use prost::{Message, Name};
 
 use super::pb::cel::constant::ConstantKind;
@@ -275,20 +276,6 @@ fn operator_token(function: &str) -> Option<&str> {
             }
         }
     }
-}
-
-const fn is_literal(kind: TokenKind) -> bool {
-    matches!(
-        kind,
-        TokenKind::TokInt
-            | TokenKind::TokUint
-            | TokenKind::TokFloat
-            | TokenKind::TokString
-            | TokenKind::TokBytes
-            | TokenKind::TokTrue
-            | TokenKind::TokFalse
-            | TokenKind::TokNull
-    )
 }
 
 fn constant(value: &LiteralValue) -> ConstantKind {

@@ -41,10 +41,14 @@ pub(crate) struct TlsHostnames {
     listed: BTreeSet<String>,
 }
 
+fn all_tls_hostnames<'a>(listeners: impl Iterator<Item = &'a HttpListener>) -> BTreeSet<String> {
+    let with_tls = listeners.filter(|listener| listener.tls.is_some());
+    with_tls.flat_map(|listener| &listener.hostnames).cloned().collect()
+}
+
 /// The hostnames of the TLS listeners among those of a `port`.
 pub(crate) fn tls_hostnames(port: &[&HttpListener]) -> TlsHostnames {
-    let with_tls = port.iter().filter(|listener| listener.tls.is_some());
-    let all: BTreeSet<String> = with_tls.flat_map(|listener| &listener.hostnames).cloned().collect();
+    let all = all_tls_hostnames(port.iter().copied());
 
     let mut by_parent: BTreeMap<Option<&str>, Vec<&String>> = BTreeMap::new();
     for name in &all {
@@ -167,12 +171,9 @@ pub fn is_misdirected_over_http2(
         return true;
     }
 
-    let on_same_port: Vec<&HttpListener> = listeners
-        .iter()
-        .filter(|other| other.core.port == listener.core.port)
-        .collect();
-    let port = tls_hostnames(&on_same_port);
-    overlapping_hostnames(listener, &port.all).any(|name| listener.covers(name) && matches_host(name))
+    let on_same_port = listeners.iter().filter(|other| other.core.port == listener.core.port);
+    overlapping_hostnames(listener, &all_tls_hostnames(on_same_port))
+        .any(|name| listener.covers(name) && matches_host(name))
 }
 
 /// The filter that answers requests with a malformed Host.

@@ -25,6 +25,7 @@ use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{ReportedObject, Severity};
 use gateway_findings::words::list;
 use gateway_ir::listener::CoreListenerDetails;
+use gateway_ir::listener::client_settings::ProxyProtocolSettings;
 use gateway_ir::xds::Xds;
 use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::parent::ParentKind;
@@ -200,18 +201,13 @@ fn listeners_by_port(context: &ExplainContext<'_>, ir_key: &str, xds: &Xds) -> R
                     on_port.plain_http.push(position);
                 }
             }
-            by_port.entry(listener.core.port).or_default().requires_proxy_header |= listener
-                .proxy_protocol
-                .as_ref()
-                .is_some_and(|settings| !settings.optional);
+            by_port.entry(listener.core.port).or_default().requires_proxy_header |=
+                ProxyProtocolSettings::is_required(listener.proxy_protocol.as_ref());
         }
         for (position, listener) in xds.tcp.iter().enumerate() {
             let on_port = by_port.entry(listener.core.port).or_default();
             on_port.tcp.push(position);
-            on_port.requires_proxy_header |= listener
-                .proxy_protocol
-                .as_ref()
-                .is_some_and(|settings| !settings.optional);
+            on_port.requires_proxy_header |= ProxyProtocolSettings::is_required(listener.proxy_protocol.as_ref());
             for route in &listener.routes {
                 on_port
                     .tcp_by_route

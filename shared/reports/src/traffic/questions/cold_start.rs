@@ -2,7 +2,7 @@
 
 use gateway_findings::catalogue::NO_READY_ENDPOINTS;
 
-use super::past::{RuleTraffic, answered};
+use super::past::RuleTraffic;
 use crate::facts::suppression::is_suppressed_on;
 use crate::traffic::rule::ServedRule;
 
@@ -30,7 +30,7 @@ pub(in crate::traffic) fn excuses(rule: &ServedRule<'_>, traffic: &RuleTraffic<'
         .intervals
         .iter()
         .rev()
-        .take_while(|interval| answered(&interval.counts) == 0);
+        .take_while(|interval| interval.counts.answered() == 0);
     let failing = since_success.filter(|interval| interval.counts.total().estimated > 0);
     let starts: Vec<u64> = failing.map(|interval| interval.start).collect();
     match (starts.last(), starts.first()) {

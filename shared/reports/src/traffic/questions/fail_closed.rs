@@ -9,7 +9,7 @@ use gateway_findings::catalogue::{ENVOY_ERROR, NO_READY_ENDPOINTS};
 use gateway_findings::problem::Problem;
 use gateway_findings::report::Severity;
 
-use super::past::{RuleTraffic, answered};
+use super::past::RuleTraffic;
 use crate::layers::{intermediate, reference_fault};
 use crate::root_cause::with_culprit;
 use crate::traffic::rule::{ServedRule, parents_in_fleet};
@@ -44,7 +44,7 @@ pub(super) fn requests(rule: &ServedRule<'_>, ir_key: &str, traffic: &RuleTraffi
             count += in_interval;
             onset = interval.start;
         }
-        if answered(&interval.counts) > 0 {
+        if interval.counts.answered() > 0 {
             break;
         }
     }

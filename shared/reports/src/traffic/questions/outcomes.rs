@@ -19,7 +19,7 @@ use gateway_findings::report::Severity;
 use serde_json::Value;
 
 use super::fail_closed;
-use super::past::{RuleTraffic, answered};
+use super::past::RuleTraffic;
 use crate::facts::traffic::RuleProblem;
 use crate::traffic::causes::details::Detail;
 use crate::traffic::limits::on_the_way::{self, is_of_limit};
@@ -332,7 +332,11 @@ impl<'a> RuleOutcomes<'a> {
             if let Some(onset) = onset
                 && let Some(recorded) = history.and_then(|history| history.rules.get(id))
             {
-                since_onset = answered(&self.traffic.series(&recorded.intervals()).between(onset + 1, u64::MAX));
+                since_onset = self
+                    .traffic
+                    .series(&recorded.intervals())
+                    .between(onset + 1, u64::MAX)
+                    .answered();
             }
             served += requests.answered().max(since_onset);
         }

@@ -44,11 +44,6 @@ pub(in crate::traffic) struct RuleTraffic<'a> {
     pub(super) last_request: Option<u64>,
 }
 
-/// How many of `counts` show that the backend works.
-pub(super) fn answered(counts: &TrafficCounts) -> u64 {
-    counts.succeeded.estimated + counts.with_effect(CauseEffect::Answer).estimated
-}
-
 /// Whether `setting` is made from the Service, ServiceImport or Backend `object`.
 fn is_made_from(setting: &DestinationSetting, object: &ReportedObject) -> bool {
     setting.metadata.as_ref().is_some_and(|metadata| {
@@ -238,7 +233,7 @@ impl<'a> RuleTraffic<'a> {
             .whole
             .iter()
             .rev()
-            .take_while(|interval| answered(&interval.counts) == 0);
+            .take_while(|interval| interval.counts.answered() == 0);
         let failed: u64 = unanswered
             .map(|interval| TrafficSymptom::Failures.count(&interval.counts))
             .sum();
@@ -248,7 +243,7 @@ impl<'a> RuleTraffic<'a> {
 
         let completed = requests.to_mut();
         let age_of = |second: u64| self.now.saturating_sub(second * 1000);
-        let last_answered = self.whole.iter().rfind(|interval| answered(&interval.counts) > 0);
+        let last_answered = self.whole.iter().rfind(|interval| interval.counts.answered() > 0);
         completed.last_success = last_answered.map(|interval| age_of(interval.start));
         completed.failures_since_success = completed.failures_since_success.max(failed);
         if completed.last_failures.is_empty() {

@@ -3,6 +3,7 @@
 use gateway_api::client_traffic_policy::ClientTrafficPolicySpec;
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::duration::Duration;
+use gateway_ir::listener::client_settings::ProxyProtocolSettings;
 use gateway_ir::listener::socket::PortSocket;
 use serde_json::Value;
 
@@ -112,7 +113,7 @@ pub(super) fn ignored_settings(own: &PortSocket, spec: &Value, port: &PortSocket
 
     if own.proxy_protocol.is_some() && own.proxy_protocol != port.proxy_protocol {
         // Without the required header, each client would have the address of its load balancer.
-        let is_required = own.proxy_protocol.as_ref().is_some_and(|settings| !settings.optional);
+        let is_required = ProxyProtocolSettings::is_required(own.proxy_protocol.as_ref());
         ignore("proxyProtocol", is_required);
     }
     if own.keepalive.is_some() && own.keepalive != port.keepalive {
