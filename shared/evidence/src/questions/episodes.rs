@@ -146,7 +146,32 @@ fn find_end(slices: &[Slice]) -> Option<usize> {
         }
         during.add(slice.share);
     }
-    best.map(|(_, index)| index)
+
+    // The failures may have ended within the next interval. Those in it don't begin another episode.
+    let (_, end) = best?;
+    let ends_within_next = match slices.split_at(end) {
+        ([.., last], [next, _, ..]) => next.start == last.end && next.share.part.logged > 0,
+        _ => false,
+    };
+    Some(end + usize::from(ends_within_next))
+}
+
+/// How many of `slices`, which begin with a failure, belong to its episode. Stray errors don't revive one that had ended.
+fn episode_length(slices: &[Slice]) -> usize {
+    let mut length = find_end(slices).unwrap_or(slices.len());
+    let mut strays = 0;
+    let (mut earlier, _) = slices.split_at(length);
+    while let Some((last, before_last)) = earlier.split_last() {
+        strays += last.share.part.logged;
+        if strays >= MIN_FAILURES {
+            break;
+        }
+        if last.share.part.logged > 0 {
+            length = find_end(before_last).unwrap_or(length);
+        }
+        earlier = before_last;
+    }
+    length
 }
 
 /// The episode of the slices `during`, which begin with a failure and are followed by `later`.
@@ -192,7 +217,7 @@ pub(crate) fn last_episode(judge: &TrafficJudge, series: &Series<'_>) -> Option<
     let mut latest: Option<Episode> = None;
     while let Some(onset) = find_onset(judge, remaining, before) {
         let (earlier, from_onset) = remaining.split_at(onset);
-        let (during, later) = from_onset.split_at(find_end(from_onset).unwrap_or(from_onset.len()));
+        let (during, later) = from_onset.split_at(episode_length(from_onset));
         let mut episode = episode_of(during, later)?;
         if let Some(previous) = latest {
             let pause = episode.onset.saturating_sub(previous.end);

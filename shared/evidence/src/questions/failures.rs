@@ -236,6 +236,7 @@ fn ongoing_in_history(judge: &TrafficJudge, requests: &RuleRequests, past: &Rule
         !is_fixed(episode) && (quiet < episode.probation() || (!episode.has_ended && quiet < EXPIRY_SECONDS))
     };
 
+    let mut only_strays_since = u64::MAX;
     if let Some(mut episode) = last_episode(judge, &past.whole) {
         // The run is newer than the intervals, and ends the failures of all parts.
         let is_ended_by_run = episode.is_ended_by(run, requests);
@@ -246,11 +247,19 @@ fn ongoing_in_history(judge: &TrafficJudge, requests: &RuleRequests, past: &Rule
         if (is_ended_by_run && quiet_seconds(&episode) < WINDOW_SECONDS) || is_fixed(&episode) {
             return None;
         }
+        if failure_share(&past.whole.between(episode.end, u64::MAX)).part.logged < MIN_FAILURES {
+            only_strays_since = episode.end;
+        }
     }
-    past.parts
-        .iter()
-        .filter_map(|part| last_episode(judge, part))
-        .find(goes_on)
+
+    for mut episode in past.parts.iter().filter_map(|part| last_episode(judge, part)) {
+        // An endpoint may have had too few successes to tell a stray error from the end of the episode.
+        episode.end = episode.end.min(only_strays_since);
+        if goes_on(&episode) {
+            return Some(episode);
+        }
+    }
+    None
 }
 
 /// The episode that the recent `requests` alone show, unless it is over.

@@ -3,7 +3,7 @@
 use gateway_evidence::history::EventDetail;
 
 use super::recording::{
-    CANARY, CART, ERROR, OK, REFUSED, Recording, problems_in, shop, traffic_layer, verdict_of, write_route,
+    CANARY, CART, Dice, ERROR, OK, REFUSED, Recording, problems_in, shop, traffic_layer, verdict_of, write_route,
 };
 
 /// A minute of ten successes a second.
@@ -30,6 +30,74 @@ fn an_outage_is_an_error_and_a_few_successes_end_it() {
         layer.summary.contains("151 failed earlier") && layer.summary.contains("--since 30m"),
         "{layer:?}"
     );
+}
+
+/// Seven minutes of outage at two endpoints of a quiet rule, and then this many `successes` within `seconds`.
+fn after_a_long_outage(seed: u64, successes: usize, seconds: u64) -> Recording {
+    let mut traffic = Recording::new(seed);
+    traffic
+        .send_evenly(150, 4_000, |number| OK.at(CART[number % 2]))
+        .send_evenly(110, 4_000, |number| REFUSED.at(CART[number % 2]))
+        .send_evenly(successes, 1000 * seconds / successes as u64, |number| {
+            OK.at(CART[number % 2])
+        });
+    traffic
+}
+
+#[test]
+fn a_stray_error_after_an_outage_of_a_quiet_rule_does_not_prolong_its_warning() {
+    let shop = shop();
+    let mut prolonged = Vec::new();
+    for seed in 0..8 {
+        for (successes, seconds, later_successes) in [(4, 90, 1), (8, 90, 3), (18, 200, 1), (30, 200, 1)] {
+            let mut traffic = after_a_long_outage(seed, successes, seconds);
+            traffic.send_evenly(1, 1_000, |_| ERROR).send_evenly(
+                later_successes,
+                70_000 / later_successes as u64,
+                |_| OK,
+            );
+            let verdict = traffic.verdict(&shop);
+            if verdict != "✓" {
+                prolonged.push((seed, successes, verdict));
+            }
+        }
+    }
+    assert_eq!(prolonged, []);
+}
+
+#[test]
+fn a_stray_error_does_not_revive_an_outage_that_ended_within_a_minute_of_the_history() {
+    let shop = shop();
+    let mut revived = Vec::new();
+    for seed in 0..40 {
+        for (rate, before_error, after_error) in [(0.4, 210, 1), (0.1, 210, 1), (0.4, 60, 90), (2.0, 140, 1)] {
+            let mut traffic = Recording::new(seed);
+            let endpoint = |dice: &mut Dice| CART[usize::from(dice.fraction() < 0.5)];
+            traffic
+                .send(600, rate, |dice| OK.at(endpoint(dice)))
+                .send(450, rate, |dice| REFUSED.at(endpoint(dice)))
+                .send(before_error, rate, |dice| OK.at(endpoint(dice)))
+                .send_evenly(1, 1, |_| ERROR)
+                .send(after_error, rate, |dice| OK.at(endpoint(dice)));
+            let verdict = traffic.verdict(&shop);
+            if verdict != "✓" {
+                revived.push((seed, rate, before_error, verdict));
+            }
+        }
+    }
+    assert_eq!(revived, []);
+}
+
+#[test]
+fn three_failures_soon_after_an_outage_of_a_quiet_rule_are_a_second_outage() {
+    let shop = shop();
+    for seed in 0..8 {
+        let mut traffic = after_a_long_outage(seed, 18, 90);
+        traffic
+            .send_evenly(3, 1_000, |_| REFUSED)
+            .send_evenly(5, 10_000, |_| OK);
+        traffic.expect(&shop, "‼ EGX-5105", &["come and go"]);
+    }
 }
 
 #[test]
