@@ -158,18 +158,21 @@ fn find_end(slices: &[Slice]) -> Option<usize> {
 
 /// How many of `slices`, which begin with a failure, belong to its episode. Stray errors don't revive one that had ended.
 fn episode_length(slices: &[Slice]) -> usize {
-    let mut length = find_end(slices).unwrap_or(slices.len());
-    let mut strays = 0;
-    let (mut earlier, _) = slices.split_at(length);
-    while let Some((last, before_last)) = earlier.split_last() {
-        strays += last.share.part.logged;
-        if strays >= MIN_FAILURES {
+    let (during, _) = slices.split_at(find_end(slices).unwrap_or(slices.len()));
+    let has_only_strays_from = |index: usize| sum(during.split_at(index).1).part.logged < MIN_FAILURES;
+    let mut length = during.len();
+    for (index, slice) in during.iter().enumerate().rev() {
+        if slice.share.part.logged == 0 {
+            continue;
+        }
+        if !has_only_strays_from(index) {
             break;
         }
-        if last.share.part.logged > 0 {
-            length = find_end(before_last).unwrap_or(length);
+        if let Some(end) = find_end(during.split_at(index).0)
+            && has_only_strays_from(end)
+        {
+            length = end;
         }
-        earlier = before_last;
     }
     length
 }
@@ -197,9 +200,13 @@ fn episode_of(during: &[Slice], later: &[Slice]) -> Option<Episode> {
     let onset = during.first()?.start;
     inner.retain(|slice| slice.start > onset && slice.start < last_failing.start);
     let inner = sum(&inner);
+    // The interval in which it ended may have few of its failures.
+    let ended_in = during
+        .last()
+        .filter(|last| !later.is_empty() && last.share.part.logged > 0);
     Some(Episode {
         onset,
-        end: last_failing.end,
+        end: ended_in.unwrap_or(last_failing).end,
         failed: all.part.estimated,
         answered: all.rest.estimated + sum(later).rest.estimated,
         has_ended: !later.is_empty(),

@@ -252,9 +252,14 @@ fn ongoing_in_history(judge: &TrafficJudge, requests: &RuleRequests, past: &Rule
         }
     }
 
-    for mut episode in past.parts.iter().filter_map(|part| last_episode(judge, part)) {
-        // An endpoint may have had too few successes to tell a stray error from the end of the episode.
-        episode.end = episode.end.min(only_strays_since);
+    for part in &past.parts {
+        let Some(mut episode) = last_episode(judge, part) else {
+            continue;
+        };
+        // An endpoint that works again may have had too few successes to tell a stray error from the end of the episode.
+        if part.between(only_strays_since, u64::MAX).answered() > 0 {
+            episode.end = episode.end.min(only_strays_since);
+        }
         if goes_on(&episode) {
             return Some(episode);
         }

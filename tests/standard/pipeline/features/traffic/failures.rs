@@ -94,10 +94,24 @@ fn three_failures_soon_after_an_outage_of_a_quiet_rule_are_a_second_outage() {
     for seed in 0..8 {
         let mut traffic = after_a_long_outage(seed, 18, 90);
         traffic
-            .send_evenly(3, 1_000, |_| REFUSED)
+            .send_evenly(3, 5_000, |_| REFUSED)
             .send_evenly(5, 10_000, |_| OK);
         traffic.expect(&shop, "‼ EGX-5105", &["come and go"]);
     }
+}
+
+#[test]
+fn a_quiet_canary_that_stays_down_after_an_outage_keeps_its_warning() {
+    let shop = shop();
+    let endpoint = |number: usize| if number % 700 == 699 { CANARY } else { CART[0] };
+    let mut traffic = healthy();
+    traffic
+        .send_evenly(4_200, 100, |number| REFUSED.at(endpoint(number)))
+        .send_evenly(1_500, 100, |number| match endpoint(number) {
+            CANARY => REFUSED.at(CANARY),
+            _ => OK,
+        });
+    assert_eq!(traffic.verdict(&shop), "‼ EGX-5105");
 }
 
 #[test]
