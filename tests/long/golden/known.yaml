@@ -638,6 +638,33 @@
     - '^xdsIR infra/gw\.http\[[02]\]\.routes\[[01]\]\.directResponse(: not wanted, got \{"statusCode": 500\}|\.statusCode: want 503, got 500)$'
 - why: 'compat: a protection that no listener of its target can enforce'
   needed_in: corpus
+  cases: ^translate/clienttrafficpolicy-tls-.*-0041$
+  differences:
+    - '^xdsIR infra/gw\.http\[2\]\.path\.mergeSlashes: not wanted, got true$'
+- why: 'compat: a protection that no listener of its target can enforce'
+  needed_in: corpus
+  cases: ^translate/clienttrafficpolicy-tls-.*-0194$
+  differences:
+    - '^xdsIR infra/gw\.http\[2\]\.healthCheck: missing,'
+    - '^xdsIR infra/gw\.http\[2\]\.path\.escapedSlashesAction: want "UnescapeAndRedirect", got "UnescapeAndForward"$'
+- why: 'compat: a protection that no listener of its target can enforce'
+  needed_in: corpus
+  cases: ^translate/clienttrafficpolicy-tls-.*-0195$
+  differences:
+    - '^xdsIR infra/gw\.http\[2\]\.headers: not wanted, got \{"disableRateLimitHeaders": true,'
+    - '^xdsIR infra/gw\.http\[2\]\.http1: not wanted, got \{"preserveHeaderCase": true\}$'
+- why: 'compat: a protection that no listener of its target can enforce'
+  needed_in: corpus
+  cases: ^translate/clienttrafficpolicy-tls-.*-0281$
+  differences:
+    - '^xdsIR infra/gw\.http\[2\]\.headers: missing,'
+- why: 'compat: a protection that no listener of its target can enforce'
+  needed_in: corpus
+  cases: ^translate/clienttrafficpolicy-tls-.*-0314$
+  differences:
+    - '^xdsIR infra/gw\.http\[2\]\.matchBackendScheme: missing,'
+- why: 'compat: a protection that no listener of its target can enforce'
+  needed_in: corpus
   cases: |-
     (?x)^translate/(
       backendtrafficpolicy-rate-limit-.*-(0071|0151|0180|0186|0210|0302|0313|0527|0663)

@@ -130,10 +130,8 @@ impl<'c> SharedPort<'c> {
                 deciding = Vec::from_iter(covering.first().map(|index| (first.ir_name(), *index)));
             }
             // The others must not get what remains of a tenant's invalid policy.
-            let has_guests = !port.listeners.guests.is_empty();
             let is_usable = |policy: &TargetedPolicy<'_, '_>| {
-                !(has_guests && policy.is_unenforceable())
-                    && policy.plain_http_faults(first, || envoy(first)).is_empty()
+                !policy.is_unenforceable() && policy.plain_http_faults(first, || envoy(first)).is_empty()
             };
             port.chain_policy = covering.into_iter().find(|index| {
                 let policy = policies.get(*index);

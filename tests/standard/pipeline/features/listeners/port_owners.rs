@@ -109,6 +109,10 @@ fn owners_policy_with_a_protection_that_a_plain_port_cannot_enforce_leaves_the_p
     assert!(made.problems("ClientTrafficPolicy", "blog").contains("terminates TLS"));
     assert_eq!(made.problems("ListenerSet", "shop"), "");
     assert!(!port(&made).contains("x-user"));
+
+    // Otherwise the other team would change the owner's settings by adding its listener.
+    let alone = on_one_port([(HTTP, settings), ("protocol: UDP", "")]);
+    assert!(port(&alone).contains("infra/edge/blog/blog/web") && !port(&alone).contains("x-user"));
 }
 
 #[test]
