@@ -146,18 +146,25 @@ fn last_failure(requests: &RuleRequests) -> u64 {
     requests.last_failures.first().copied().unwrap_or_default()
 }
 
-/// The same without a stray error long after the others. A quiet rule has too few successes between them to show that.
-fn last_failure_of_episode(requests: &RuleRequests) -> u64 {
-    if let [latest, second, third, ..] = requests.last_failures.as_slice()
-        && second.saturating_sub(*latest)
-            > third
-                .saturating_sub(*second)
-                .saturating_mul(3)
-                .max(EXPIRY_SECONDS * 1000)
-    {
-        return *second;
+/// The same for `episode` of `series`, without a stray error long after the others. A quiet rule has too few successes
+/// between them to show that, but after a whole outage one is enough.
+fn last_failure_of_episode(requests: &RuleRequests, series: &Series<'_>, episode: &Episode) -> u64 {
+    let &[latest, second, third, ..] = requests.last_failures.as_slice() else {
+        return last_failure(requests);
+    };
+    let gap = second.saturating_sub(latest);
+    let second_of = |age: u64| series.now.saturating_sub(age / 1000);
+    let had_recovered = series.intervals.iter().any(|interval| {
+        let ends_between = interval.end() > second_of(second) && interval.end() <= second_of(latest);
+        ends_between && interval.start > episode.onset && interval.counts.answered() > 0
+    });
+    let follows_outage = !episode.is_partial && had_recovered && requests.successes_in_a_row > 0;
+    let is_apart = gap > third.saturating_sub(second).saturating_mul(3);
+    if is_apart && (follows_outage || gap > EXPIRY_SECONDS * 1000) {
+        second
+    } else {
+        latest
     }
-    last_failure(requests)
 }
 
 /// Whether a change of this `age` came after the last failure, or so shortly before that Envoy hadn't applied it.
@@ -222,8 +229,9 @@ fn last_edit(past: &RulePast<'_>, milliseconds: u64) -> Option<u64> {
 fn ongoing_in_history(judge: &TrafficJudge, requests: &RuleRequests, past: &RulePast<'_>) -> Option<Episode> {
     let now = past.whole.now;
     let run = requests.successes_in_a_row.max(past.served_by_remaining);
-    let quiet_seconds =
-        |episode: &Episode| (last_failure_of_episode(requests) / 1000).max(now.saturating_sub(episode.end));
+    let quiet_seconds = |series: &Series<'_>, episode: &Episode| {
+        (last_failure_of_episode(requests, series, episode) / 1000).max(now.saturating_sub(episode.end))
+    };
     let is_fixed = |episode: &Episode| {
         let edit = last_edit(past, now.saturating_sub(episode.onset) * 1000);
         let is_edited = edit.is_some_and(|age| is_after_failures(age, requests));
@@ -231,8 +239,8 @@ fn ongoing_in_history(judge: &TrafficJudge, requests: &RuleRequests, past: &Rule
         let is_first_traffic = requests.failed() == 0 && requests.total() == run && episode.longest_pause == 0;
         (is_edited || is_first_traffic || past.served_by_remaining > 0) && episode.is_fixed_by(run)
     };
-    let goes_on = |episode: &Episode| {
-        let quiet = quiet_seconds(episode);
+    let goes_on = |series: &Series<'_>, episode: &Episode| {
+        let quiet = quiet_seconds(series, episode);
         !is_fixed(episode) && (quiet < episode.probation() || (!episode.has_ended && quiet < EXPIRY_SECONDS))
     };
 
@@ -241,10 +249,10 @@ fn ongoing_in_history(judge: &TrafficJudge, requests: &RuleRequests, past: &Rule
         // The run is newer than the intervals, and ends the failures of all parts.
         let is_ended_by_run = episode.is_ended_by(run, requests);
         episode.has_ended |= is_ended_by_run;
-        if goes_on(&episode) {
+        if goes_on(&past.whole, &episode) {
             return Some(episode);
         }
-        if (is_ended_by_run && quiet_seconds(&episode) < WINDOW_SECONDS) || is_fixed(&episode) {
+        if (is_ended_by_run && quiet_seconds(&past.whole, &episode) < WINDOW_SECONDS) || is_fixed(&episode) {
             return None;
         }
         if failure_share(&past.whole.between(episode.end, u64::MAX)).part.logged < MIN_FAILURES {
@@ -260,7 +268,7 @@ fn ongoing_in_history(judge: &TrafficJudge, requests: &RuleRequests, past: &Rule
         if part.between(only_strays_since, u64::MAX).answered() > 0 {
             episode.end = episode.end.min(only_strays_since);
         }
-        if goes_on(&episode) {
+        if goes_on(part, &episode) {
             return Some(episode);
         }
     }

@@ -66,6 +66,23 @@ fn a_stray_error_after_an_outage_of_a_quiet_rule_does_not_prolong_its_warning() 
 }
 
 #[test]
+fn a_stray_error_after_one_visit_does_not_prolong_an_outage_wherever_in_a_minute_that_ended() {
+    let shop = shop();
+    for second in 0..60 {
+        let mut traffic = Recording::new(0);
+        traffic
+            .wait(second)
+            .send_evenly(150, 4_000, |_| OK)
+            .send_evenly(110, 4_000, |_| REFUSED)
+            .wait(48)
+            .send_evenly(4, 300, |_| OK)
+            .wait(42)
+            .send_evenly(2, 100, |number| if number == 0 { ERROR } else { OK });
+        assert_eq!(traffic.wait(80).verdict(&shop), "✓", "{second}");
+    }
+}
+
+#[test]
 fn a_stray_error_does_not_revive_an_outage_that_ended_within_a_minute_of_the_history() {
     let shop = shop();
     let mut revived = Vec::new();
