@@ -130,12 +130,10 @@ impl<'c> SharedPort<'c> {
                 deciding = Vec::from_iter(covering.first().map(|index| (first.ir_name(), *index)));
             }
             // The others must not get what remains of a tenant's invalid policy.
-            let is_usable = |policy: &TargetedPolicy<'_, '_>| {
-                !policy.is_unenforceable() && policy.plain_http_faults(first, || envoy(first)).is_empty()
-            };
             port.chain_policy = covering.into_iter().find(|index| {
                 let policy = policies.get(*index);
-                policy.is_some_and(|policy| !policy.is_of_tenant || is_usable(policy))
+                policy
+                    .is_some_and(|policy| !policy.is_of_tenant || policy.is_valid_on_plain_http(first, || envoy(first)))
             });
         }
         port.socket = port.socket_of(policies, &deciding);

@@ -161,10 +161,14 @@ impl TargetedPolicy<'_, '_> {
         }
     }
 
-    /// Whether it has a protection that no listener of its target can enforce.
-    pub(super) fn is_unenforceable(&self) -> bool {
+    /// Whether it closes neither its target nor a plain HTTP `listener`.
+    pub(super) fn is_valid_on_plain_http(
+        &self,
+        listener: &ListenerCandidate<'_>,
+        envoy: impl Fn() -> EnvoyVersion,
+    ) -> bool {
         let &AttachedPolicy { policy, section } = self.attached;
-        self.parent.unenforceable(policy, section).is_some()
+        self.parent.unenforceable(policy, section).is_none() && self.plain_http_faults(listener, envoy).is_empty()
     }
 
     /// The faults that would close a plain HTTP `listener` with this policy.
