@@ -261,14 +261,13 @@ fn ongoing_in_history(judge: &TrafficJudge, requests: &RuleRequests, past: &Rule
     }
 
     for part in &past.parts {
-        let Some(mut episode) = last_episode(judge, part) else {
-            continue;
-        };
-        // An endpoint that works again may have had too few successes to tell a stray error from the end of the episode.
+        // For a part that works again, the rule's verdict stands: it rests on more successes.
         if part.between(only_strays_since, u64::MAX).answered() > 0 {
-            episode.end = episode.end.min(only_strays_since);
+            continue;
         }
-        if goes_on(part, &episode) {
+        if let Some(episode) = last_episode(judge, part)
+            && goes_on(part, &episode)
+        {
             return Some(episode);
         }
     }

@@ -86,8 +86,16 @@ fn a_stray_error_after_one_visit_does_not_prolong_an_outage_wherever_in_a_minute
 fn a_stray_error_does_not_revive_an_outage_that_ended_within_a_minute_of_the_history() {
     let shop = shop();
     let mut revived = Vec::new();
-    for seed in 0..40 {
-        for (rate, before_error, after_error) in [(0.4, 210, 1), (0.1, 210, 1), (0.4, 60, 90), (2.0, 140, 1)] {
+    let cases = [
+        (0.4, 210, 1),
+        (0.1, 210, 1),
+        (0.4, 60, 90),
+        (2.0, 140, 1),
+        (0.1, 100, 50),
+        (0.05, 200, 20),
+    ];
+    for seed in 0..80 {
+        for (rate, before_error, after_error) in cases {
             let mut traffic = Recording::new(seed);
             let endpoint = |dice: &mut Dice| CART[usize::from(dice.fraction() < 0.5)];
             traffic
