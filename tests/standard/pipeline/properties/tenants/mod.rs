@@ -65,7 +65,7 @@ fn difference(seed: u64, counts: &mut Counts) -> Option<String> {
     let mut cache = Cache::default();
     let before = translate(&with_objects(&others, &story.before), &mut cache);
     let after = translate(&changed, &mut cache);
-    let exceptions = Exceptions::of(&story, &before, &after);
+    let exceptions = Exceptions::of(&story, &after);
     let [old_proxy, new_proxy] = [&before, &after].map(|output| Proxy::of(&output.snapshots[FLEET].table));
     let new_sockets = sockets(&after);
 
