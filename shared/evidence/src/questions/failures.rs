@@ -158,7 +158,10 @@ fn last_failure_of_episode(requests: &RuleRequests, series: &Series<'_>, episode
         let ends_between = interval.end() > second_of(second) && interval.end() <= second_of(latest);
         ends_between && interval.start > episode.onset && interval.counts.answered() > 0
     });
-    let follows_outage = !episode.is_partial && had_recovered && requests.successes_in_a_row > 0;
+    // The run of successes may be that of the rule's other parts.
+    let answers_again =
+        requests.successes_in_a_row > 0 && series.intervals.last().is_some_and(|last| last.counts.answered() > 0);
+    let follows_outage = !episode.is_partial && had_recovered && answers_again;
     let is_apart = gap > third.saturating_sub(second).saturating_mul(3);
     if is_apart && (follows_outage || gap > EXPIRY_SECONDS * 1000) {
         second
@@ -244,7 +247,7 @@ fn ongoing_in_history(judge: &TrafficJudge, requests: &RuleRequests, past: &Rule
         !is_fixed(episode) && (quiet < episode.probation() || (!episode.has_ended && quiet < EXPIRY_SECONDS))
     };
 
-    let mut only_strays_since = u64::MAX;
+    let mut followed_by_strays = None;
     if let Some(mut episode) = last_episode(judge, &past.whole) {
         // The run is newer than the intervals, and ends the failures of all parts.
         let is_ended_by_run = episode.is_ended_by(run, requests);
@@ -256,22 +259,28 @@ fn ongoing_in_history(judge: &TrafficJudge, requests: &RuleRequests, past: &Rule
             return None;
         }
         if failure_share(&past.whole.between(episode.end, u64::MAX)).part.logged < MIN_FAILURES {
-            only_strays_since = episode.end;
+            followed_by_strays = Some(episode);
         }
     }
 
     for part in &past.parts {
-        // For a part that works again, the rule's verdict stands: it rests on more successes.
-        if part.between(only_strays_since, u64::MAX).answered() > 0 {
+        let Some(episode) = last_episode(judge, part) else {
             continue;
-        }
-        if let Some(episode) = last_episode(judge, part)
-            && goes_on(part, &episode)
-        {
+        };
+        // The rule's verdict rests on more successes than that of a part.
+        let is_over = followed_by_strays.is_some_and(|of_rule| has_recovered_with_rule(part, &episode, &of_rule));
+        if !is_over && goes_on(part, &episode) {
             return Some(episode);
         }
     }
     None
+}
+
+/// Whether the `episode` of `part` began with the one `of_rule`, and the part has answered since the end of that.
+fn has_recovered_with_rule(part: &Series<'_>, episode: &Episode, of_rule: &Episode) -> bool {
+    let mut earlier = part.slices(failure_share);
+    earlier.retain(|slice| slice.start >= episode.onset && slice.end <= of_rule.onset);
+    sum(&earlier).part.logged < MIN_FAILURES && part.between(of_rule.end, u64::MAX).answered() > 0
 }
 
 /// The episode that the recent `requests` alone show, unless it is over.

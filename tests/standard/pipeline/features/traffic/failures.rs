@@ -3,7 +3,7 @@
 use gateway_evidence::history::EventDetail;
 
 use super::recording::{
-    CANARY, CART, Dice, ERROR, OK, REFUSED, Recording, problems_in, shop, traffic_layer, verdict_of, write_route,
+    CANARY, CART, Dice, ERROR, OK, REFUSED, Recording, Reply, problems_in, shop, traffic_layer, verdict_of, write_route,
 };
 
 /// A minute of ten successes a second.
@@ -137,6 +137,36 @@ fn a_quiet_canary_that_stays_down_after_an_outage_keeps_its_warning() {
             _ => OK,
         });
     assert_eq!(traffic.verdict(&shop), "‼ EGX-5105");
+}
+
+/// 25 seconds of successes, ten a second, and then one request to the canary.
+fn with_canary(traffic: &mut Recording, canary: Reply) {
+    traffic.send_evenly(250, 100, |number| if number == 249 { canary.at(CANARY) } else { OK });
+}
+
+#[test]
+fn a_quiet_canary_that_failed_before_an_outage_keeps_its_warning_after_one_success() {
+    let mut traffic = healthy();
+    for canary in [OK, ERROR, ERROR].repeat(7) {
+        with_canary(&mut traffic, canary);
+    }
+    traffic.send_evenly(300, 100, |_| REFUSED);
+    for canary in [OK, ERROR, ERROR, OK] {
+        with_canary(&mut traffic, canary);
+    }
+    assert_eq!(traffic.verdict(&shop()), "‼ EGX-5108");
+}
+
+#[test]
+fn a_quiet_canary_that_answers_once_and_fails_again_keeps_its_warning() {
+    let mut traffic = healthy();
+    for canary in [[ERROR; 16].as_slice(), &[OK]].concat() {
+        with_canary(&mut traffic, canary);
+    }
+    traffic.send_evenly(600, 100, |_| OK);
+    with_canary(&mut traffic, ERROR);
+    traffic.send_evenly(400, 100, |_| OK);
+    assert_eq!(traffic.verdict(&shop()), "‼ EGX-5108");
 }
 
 #[test]
