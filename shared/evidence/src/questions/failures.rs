@@ -259,7 +259,8 @@ fn ongoing_in_history(judge: &TrafficJudge, requests: &RuleRequests, past: &Rule
             return None;
         }
         if failure_share(&past.whole.between(episode.end, u64::MAX)).part.logged < MIN_FAILURES {
-            followed_by_strays = Some(episode);
+            let last_failure = now.saturating_sub(quiet_seconds(&past.whole, &episode));
+            followed_by_strays = Some((episode.onset, start_of_recovery(&past.whole, &episode, last_failure)));
         }
     }
 
@@ -268,7 +269,8 @@ fn ongoing_in_history(judge: &TrafficJudge, requests: &RuleRequests, past: &Rule
             continue;
         };
         // The rule's verdict rests on more successes than that of a part.
-        let is_over = followed_by_strays.is_some_and(|of_rule| has_recovered_with_rule(part, &episode, &of_rule));
+        let is_over = followed_by_strays
+            .is_some_and(|(onset, recovery)| has_recovered_with_rule(part, &episode, onset, recovery));
         if !is_over && goes_on(part, &episode) {
             return Some(episode);
         }
@@ -276,11 +278,25 @@ fn ongoing_in_history(judge: &TrafficJudge, requests: &RuleRequests, past: &Rule
     None
 }
 
-/// Whether the `episode` of `part` began with the one `of_rule`, and the part has answered since the end of that.
-fn has_recovered_with_rule(part: &Series<'_>, episode: &Episode, of_rule: &Episode) -> bool {
+/// The second from which on a success counts as one after `episode`. For a whole outage, that includes the interval of
+/// its `last_failure`, unless it also began there: a quiet endpoint may have no later success.
+fn start_of_recovery(series: &Series<'_>, episode: &Episode, last_failure: u64) -> u64 {
+    let Some(last) = series.intervals.iter().rfind(|interval| interval.start <= last_failure) else {
+        return episode.end;
+    };
+    let began_earlier = failure_share(&series.between(episode.onset, last.start)).part.logged >= MIN_FAILURES;
+    if began_earlier && !episode.is_partial {
+        last.start
+    } else {
+        episode.end
+    }
+}
+
+/// Whether the `episode` of `part` began with the rule's `onset`, and the part has answered since the rule's `recovery`.
+fn has_recovered_with_rule(part: &Series<'_>, episode: &Episode, onset: u64, recovery: u64) -> bool {
     let mut earlier = part.slices(failure_share);
-    earlier.retain(|slice| slice.start >= episode.onset && slice.end <= of_rule.onset);
-    sum(&earlier).part.logged < MIN_FAILURES && part.between(of_rule.end, u64::MAX).answered() > 0
+    earlier.retain(|slice| slice.start >= episode.onset && slice.end <= onset);
+    sum(&earlier).part.logged < MIN_FAILURES && part.between(recovery, u64::MAX).answered() > 0
 }
 
 /// The episode that the recent `requests` alone show, unless it is over.

@@ -68,18 +68,25 @@ fn a_stray_error_after_an_outage_of_a_quiet_rule_does_not_prolong_its_warning() 
 #[test]
 fn a_stray_error_after_one_visit_does_not_prolong_an_outage_wherever_in_a_minute_that_ended() {
     let shop = shop();
-    for second in 0..60 {
-        let mut traffic = Recording::new(0);
-        traffic
-            .wait(second)
-            .send_evenly(150, 4_000, |_| OK)
-            .send_evenly(110, 4_000, |_| REFUSED)
-            .wait(48)
-            .send_evenly(4, 300, |_| OK)
-            .wait(42)
-            .send_evenly(2, 100, |number| if number == 0 { ERROR } else { OK });
-        assert_eq!(traffic.wait(80).verdict(&shop), "✓", "{second}");
+    let mut prolonged = Vec::new();
+    for endpoints in 1..=CART.len() {
+        let endpoint = |number: usize| CART[number % endpoints];
+        for second in 0..60 {
+            let mut traffic = Recording::new(0);
+            traffic
+                .wait(second)
+                .send_evenly(150, 4_000, |number| OK.at(endpoint(number)))
+                .send_evenly(110, 4_000, |number| REFUSED.at(endpoint(number)))
+                .wait(48)
+                .send_evenly(4, 300, |number| OK.at(endpoint(number)))
+                .wait(42)
+                .send_evenly(2, 100, |number| [ERROR, OK][number].at(endpoint(number)));
+            if traffic.wait(80).verdict(&shop) != "✓" {
+                prolonged.push((endpoints, second));
+            }
+        }
     }
+    assert_eq!(prolonged, []);
 }
 
 #[test]
@@ -137,6 +144,41 @@ fn a_quiet_canary_that_stays_down_after_an_outage_keeps_its_warning() {
             _ => OK,
         });
     assert_eq!(traffic.verdict(&shop), "‼ EGX-5105");
+}
+
+#[test]
+fn a_quiet_canary_that_answered_minutes_before_the_end_of_an_outage_keeps_its_warning() {
+    let mut traffic = healthy();
+    traffic
+        .send_evenly(3_900, 100, |number| match number {
+            2_499 => OK.at(CANARY),
+            _ if number % 700 == 699 => REFUSED.at(CANARY),
+            _ => REFUSED,
+        })
+        .send_evenly(4_500, 100, |number| {
+            if number % 2_000 == 1_999 {
+                REFUSED.at(CANARY)
+            } else {
+                OK
+            }
+        });
+    assert_eq!(traffic.verdict(&shop()), "‼ EGX-5105");
+}
+
+#[test]
+fn a_quiet_canary_that_answered_just_before_a_short_outage_keeps_its_warning() {
+    let mut traffic = Recording::new(0);
+    traffic
+        .send_evenly(14, 4_000, |_| OK)
+        .send_evenly(1, 3_000, |_| ERROR)
+        .send_evenly(1, 3_000, |_| OK.at(CANARY))
+        .send_evenly(
+            40,
+            1_000,
+            |number| if number % 8 == 7 { REFUSED.at(CANARY) } else { REFUSED },
+        )
+        .send_evenly(143, 1_000, |number| if number == 97 { REFUSED.at(CANARY) } else { OK });
+    assert_eq!(traffic.verdict(&shop()), "‼ EGX-5105");
 }
 
 /// 25 seconds of successes, ten a second, and then one request to the canary.
