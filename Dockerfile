@@ -5,11 +5,16 @@
 #
 # `make image` builds this file. `make release` builds the same image without a container engine: keep
 # hack/releasing/oci.py equal to the last stage. `make test-release` compares the two.
-FROM --platform=$BUILDPLATFORM rust:1.95-slim-trixie AS build
+FROM --platform=$BUILDPLATFORM rust:1.100-slim-trixie AS rust
+
+FROM --platform=$BUILDPLATFORM python:3.15-slim-trixie AS build
+COPY --from=rust /usr/local/rustup /usr/local/rustup
+COPY --from=rust /usr/local/cargo /usr/local/cargo
+ENV RUSTUP_HOME=/usr/local/rustup CARGO_HOME=/usr/local/cargo PATH=/usr/local/cargo/bin:$PATH
 ARG TARGETARCH
 WORKDIR /src
 RUN apt-get update -qq \
- && apt-get install -y -qq --no-install-recommends make ca-certificates python3-venv \
+ && apt-get install -y -qq --no-install-recommends make gcc libc6-dev ca-certificates \
  && rm -rf /var/lib/apt/lists/*
 COPY . .
 # The context has no .git. In a clone, pass --build-arg GATEWAY_COMMIT="$(git log -1 --format='%ct %H %D')".

@@ -3,7 +3,7 @@
 #
 #   hack/setup.sh [build] [test] [cluster] [platforms]
 #
-# Every group includes `build`.
+# Every group includes `build`. Debian's Rust, Python and Go are too old, so install those first.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -22,21 +22,17 @@ need make make
 need kill procps
 need git git
 need curl curl
-python3 -c 'import ensurepip, pip' 2>/dev/null || packages+=(python3-pip python3-venv)
-# The other groups need Python.
 install_packages
 
 for group in "$@"; do
   case $group in
     build) ;;
     test)
-      need go golang-go
       need ip iproute2
       for tool in chromium docker-registry promtool; do
         hack/tools.py get "$tool" >/dev/null 2>&1 || packages+=("$tool")
       done ;;
     cluster)
-      need go golang-go
       # It goes into an image, where conda-forge's build would not find its libraries.
       need redis-server redis-server
       hack/tools.py get docker-registry >/dev/null 2>&1 || packages+=(docker-registry)

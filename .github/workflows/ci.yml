@@ -20,7 +20,7 @@ concurrency:
 
 env:
   CARGO_INCREMENTAL: "0"
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUSTUP_TOOLCHAIN: "1.100"
 
 jobs:
   list:
@@ -65,6 +65,9 @@ jobs:
           ref: 39763b1c07ec30a5526fe70434a2cfe4181de642 # v1.9.0
           path: ${{ env.PEER_SOURCE }}
           persist-credentials: false
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version-file: .python-version
       - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
         with:
           go-version: stable

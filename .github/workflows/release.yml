@@ -9,7 +9,7 @@ permissions: {}
 
 env:
   CARGO_INCREMENTAL: "0"
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUSTUP_TOOLCHAIN: "1.100"
   REGISTRY: ${{ vars.REGISTRY || 'ghcr.io' }}
 
 jobs:
@@ -58,6 +58,9 @@ jobs:
       - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           persist-credentials: false
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version-file: .python-version
       - run: hack/workflows/setup.sh build
       - run: hack/workflows/build.sh ${{ matrix.os }} ${{ matrix.arch }} ${{ matrix.target }} binaries
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
@@ -81,6 +84,9 @@ jobs:
           pattern: binaries-*
           path: binaries
           merge-multiple: true
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version-file: .python-version
       - run: hack/workflows/setup.sh package
       - name: Package and check the release
         env:

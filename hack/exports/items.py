@@ -4,11 +4,11 @@ import json
 import sys
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
-Json: TypeAlias = Any
+type Json = Any
 # A name or a path, and Rust's namespace for it.
-Name: TypeAlias = tuple[str, str]
+type Name = tuple[str, str]
 
 NAMESPACES = {"function": "value", "constant": "value", "static": "value", "macro": "macro"}
 # A module with this name adds the deprecated names to its crate. Its glob import also exports the module itself.

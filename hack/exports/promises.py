@@ -1,13 +1,12 @@
 """What a user of a crate can rely on. A later version may add promises, but must not change or remove one."""
 
 from collections.abc import Iterator
-from typing import TypeAlias
 
 from .items import Item, Json, Name, Workspace
 from .signatures import UNEXPORTED, Writer
 
 # Each is a subject, and what holds for it.
-Promises: TypeAlias = Iterator[tuple[str, str]]
+type Promises = Iterator[tuple[str, str]]
 
 # The compiler implements these, and stable Rust can't name them.
 UNSTABLE_TRAITS = ("::Freeze", "::UnsafeUnpin", "::TrivialClone")

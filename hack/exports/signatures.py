@@ -17,7 +17,7 @@ class Writer:
     # What is written for `Self` and for generic parameters.
     bound: dict[str, str] = field(default_factory=dict)
 
-    def with_parameters(self, generics: Json, prefix: str) -> "Writer":
+    def with_parameters(self, generics: Json, prefix: str) -> Writer:
         """Writes these parameters by their position, since a user can't depend on their names."""
         bound = dict(self.bound)
         lifetimes = [parameter for parameter in generics["params"] if "lifetime" in parameter["kind"]]

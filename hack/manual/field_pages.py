@@ -56,13 +56,13 @@ class Field:
     def kubernetes_type(self) -> str | None:
         return KUBERNETES_TYPES.get(".".join(self.path[-2:]))
 
-    def children(self) -> list["Field"]:
+    def children(self) -> list[Field]:
         if self.kubernetes_type():
             return []
         fields = self.element().get("properties", {})
         return [Field(self.kind, (*self.path, name), schema) for name, schema in fields.items()]
 
-    def objects(self) -> Iterator["Field"]:
+    def objects(self) -> Iterator[Field]:
         """This field and those below it, if they have fields."""
         if children := self.children():
             yield self

@@ -17,8 +17,8 @@ from .store import fill_once
 CHANNEL = "conda-forge"
 LOCK_FILE = Path(__file__).with_name("conda.lock")
 OLDEST_GLIBC = (2, 28)
-RATTLER_VERSION = "0.30.0"
-RATTLER_CHECKSUM = "01f325df4a174af9f7ebdc286f2c8dcda71f9719d2c3a96c8d6768aa76714a6d"
+RATTLER_VERSION = "0.30.2"
+RATTLER_CHECKSUM = "6dfcae2273c57529c87c8a54c3a6cf3c4c0dcb152ce5ad1d912837acbaab40ba"
 
 
 def import_rattler() -> ModuleType:

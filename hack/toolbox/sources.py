@@ -14,8 +14,6 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 STORE = ROOT / ".envoy/tools"
-# Argo Rollouts needs a later Go than the other programs.
-CONTROLLER_TOOLCHAIN = "go1.27.3"
 
 
 class Unavailable(Exception):
@@ -105,11 +103,9 @@ class GoController(GoModule):
     crds: str
 
     def install(self, prefix: Path, program: str) -> None:
-        toolchain = os.environ | {"GO_TOOLCHAIN": CONTROLLER_TOOLCHAIN, "GOTOOLCHAIN": CONTROLLER_TOOLCHAIN}
-        output = prefix / "bin" / program
-        run("hack/get-go-program.sh", self.module, self.checksum, self.package, output, env=toolchain)
+        super().install(prefix, program)
         download = ["go", "mod", "download", "-json", self.module]
-        module = json.loads(subprocess.run(download, env=toolchain, stdout=subprocess.PIPE, check=True).stdout)
+        module = json.loads(subprocess.run(download, stdout=subprocess.PIPE, check=True).stdout)
         files = sorted(Path(module["Dir"]).glob(self.crds))
         (prefix / "crds.yaml").write_text("\n---\n".join(file.read_text() for file in files))
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs what a job of the GitHub workflows needs on a new Debian or Ubuntu machine. Run it as a user who has sudo.
-# The machine must have rustup and Go. `build` also runs on macOS, with Bash 3.2.
+# The machine must have rustup, Python and Go. `build` also runs on macOS, with Bash 3.2.
 #
 #   hack/workflows/setup.sh JOB     a job of .ci/steps.sh, or `build` or `package`
 set -euo pipefail

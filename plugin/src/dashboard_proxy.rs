@@ -27,7 +27,6 @@ use hyper::service::service_fn;
 use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::{TcpListener, TcpStream};
-use tokio_rustls::rustls::crypto::ring;
 use tonic::body::Body;
 use tonic::transport::Channel;
 use tower::ServiceExt as _;
@@ -292,7 +291,7 @@ fn constant_time_eq(secret: &str, given: &str) -> bool {
 /// A random token.
 fn secret() -> Result<String, Failure> {
     let mut bytes = [0; 18];
-    let filled = ring::default_provider().secure_random.fill(&mut bytes);
+    let filled = gateway_tls_client::crypto_provider().secure_random.fill(&mut bytes);
     filled.map_err(|_| Failure::new(Exit::Undetermined, "the system's random number generator failed"))?;
     Ok(URL_SAFE_NO_PAD.encode(bytes))
 }

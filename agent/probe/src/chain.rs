@@ -10,7 +10,6 @@ use gateway_trace::report::ServedChain;
 use gateway_trace::request::Request;
 use gateway_translate::secrets::starts_too_late;
 use tokio_rustls::rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::ParsedCertificate;
 use tokio_rustls::rustls::{CertificateError, Error, RootCertStore};
@@ -95,7 +94,9 @@ impl ChainVerifier {
             Self::Public | Self::Insecure => (&*SYSTEM_CAS, "a public CA"),
         };
 
-        let algorithms = ring::default_provider().signature_verification_algorithms.all;
+        let algorithms = gateway_tls_client::crypto_provider()
+            .signature_verification_algorithms
+            .all;
         let time = clock_skew::verification_time(leaf, intermediates, UnixTime::now());
         let verified = ParsedCertificate::try_from(leaf).and_then(|leaf| {
             verify_server_cert_signed_by_trust_anchor(&leaf, trusted, intermediates, time, algorithms)

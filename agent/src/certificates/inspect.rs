@@ -6,7 +6,6 @@ use gateway_agent_support::tls::generate::{CertificateOwner, SERVICE};
 use gateway_agent_support::tls::server_config::{TlsFiles, certificates};
 use gateway_tls_client::clock_skew;
 use tokio_rustls::rustls::RootCertStore;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
@@ -54,7 +53,7 @@ pub fn inspect(material: &TlsFiles, holder: CertificateOwner, now: SystemTime) -
     }
     // The parser's message could quote the key.
     let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| "tls.key: no PEM private key found")?;
-    CertifiedKey::from_der(chain.clone(), key, &ring::default_provider())
+    CertifiedKey::from_der(chain.clone(), key, &gateway_tls_client::crypto_provider())
         .map_err(|error| format!("tls.key does not match tls.crt: {error}"))?;
     let trusted = certificates(authorities).map_err(|why| format!("ca.crt: {why}"))?;
     let issuers: Vec<String> = trusted
@@ -89,7 +88,7 @@ fn chains_to(
     if roots.add(authority.clone()).is_err() {
         return false;
     }
-    let provider = std::sync::Arc::new(ring::default_provider());
+    let provider = std::sync::Arc::new(gateway_tls_client::crypto_provider());
     let Ok(verifier) = WebPkiClientVerifier::builder_with_provider(roots.into(), provider).build() else {
         return false;
     };

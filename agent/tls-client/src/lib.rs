@@ -29,13 +29,22 @@ pub struct ClientIdentity<'p> {
     pub key: &'p [u8],
 }
 
+/// The algorithms of all TLS connections of both programs.
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but its replacement would add a second, large C library"
+)]
+pub fn crypto_provider() -> CryptoProvider {
+    ring::default_provider()
+}
+
 /// A client configuration with the ALPN `protocols` in order of preference; no ALPN if there are none.
 ///
 /// # Errors
 /// Why the identity can't be used.
 pub fn client(trust: Trust, identity: Option<ClientIdentity<'_>>, protocols: &[&[u8]]) -> Result<ClientConfig, String> {
     let message = |error: Error| error.to_string();
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(crypto_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
     let builder = builder.with_safe_default_protocol_versions().map_err(message)?;
     let builder = match trust {

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use gateway_agent_support::metrics::{GaugeSample, Metrics, count, escaped};
+use gateway_agent_support::metrics::{GaugeSample, Metrics, count};
 use gateway_agent_support::tls::metrics::CertificateMetrics;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
@@ -150,7 +150,7 @@ impl XdsMetrics {
     /// A stream of `node` received a new snapshot.
     pub(crate) fn snapshot_delivered(&self, node: &str) {
         let labels = UpdateLabels {
-            nodeID: escaped(node),
+            nodeID: node.to_owned(),
             status: "success",
         };
         self.snapshots_delivered.get_or_create(&labels).inc();
@@ -160,7 +160,7 @@ impl XdsMetrics {
     pub(crate) fn nack(&self, node: &str, type_url: &'static str) {
         self.nacks
             .get_or_create(&NackLabels {
-                nodeID: escaped(node),
+                nodeID: node.to_owned(),
                 typeURL: type_url,
             })
             .inc();
@@ -183,7 +183,7 @@ impl XdsMetrics {
             })
             .dec();
         let labels = StreamLabels {
-            nodeID: escaped(node),
+            nodeID: node.to_owned(),
             isDeltaStream: bool_label(delta),
         };
         self.stream_seconds

@@ -11,7 +11,7 @@ spec:
     spec:
       containers:
         - name: backends
-          image: docker.io/library/python:3.13-alpine
+          image: docker.io/library/python:3.15-alpine
           command: [python3, backends.py, 0.0.0.0]
           workingDir: /recipes
           volumeMounts: [{name: files, mountPath: /recipes}]

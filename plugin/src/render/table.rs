@@ -9,7 +9,7 @@ use super::style::{Mark, Style, Tone};
 /// The table of `rows` under `header`. With `wide` no cell is cut.
 pub(super) fn table(header: Vec<&str>, rows: impl IntoIterator<Item = Vec<Cell>>, style: &Style, wide: bool) -> String {
     let mut table = Table::new();
-    table.load_preset(presets::NOTHING);
+    table.load_style(presets::NOTHING);
     let last_column = header.len().saturating_sub(1);
     let last_header = header.last().map_or(0, |name| name.len());
     table.set_header(header);

@@ -30,7 +30,6 @@ use tokio::time::{Instant, sleep_until, timeout};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::client::ResolvesClientCert;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::version::TLS13;
@@ -454,7 +453,7 @@ fn connector(ca_pem: &str, certificate: Option<Arc<dyn ResolvesClientCert>>) -> 
     let ca_certificates = CertificateDer::pem_slice_iter(ca_pem.as_bytes()).filter_map(Result::ok);
     roots.add_parsable_certificates(ca_certificates);
 
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let builder = ClientConfig::builder_with_provider(Arc::new(gateway_tls_client::crypto_provider()))
         .with_protocol_versions(&[&TLS13])
         .map_err(|error| untrusted(&error.to_string()))?
         .with_root_certificates(roots);
@@ -549,10 +548,16 @@ mod tests {
 
         let agent = rcgen::generate_simple_self_signed([SERVICE.to_owned()]).unwrap();
         let roots = gateway_tls_client::authorities(agent.cert.pem().as_bytes()).unwrap();
-        let strict = WebPkiClientVerifier::builder(Arc::new(roots)).build().unwrap();
+        let provider = Arc::new(gateway_tls_client::crypto_provider());
+        let strict = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
+            .build()
+            .unwrap();
         for (verifier, is_rejected) in [(strict, true), (WebPkiClientVerifier::no_client_auth(), false)] {
             let key = PrivateKeyDer::Pkcs8(agent.signing_key.serialize_der().into());
-            let builder = ServerConfig::builder().with_client_cert_verifier(verifier);
+            let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
+                .with_safe_default_protocol_versions()
+                .unwrap()
+                .with_client_cert_verifier(verifier);
             let server = builder.with_single_cert(vec![agent.cert.der().clone()], key).unwrap();
             let (ours, theirs) = tokio::io::duplex(1 << 16);
             let accepting = tokio_rustls::TlsAcceptor::from(Arc::new(server)).accept(theirs);

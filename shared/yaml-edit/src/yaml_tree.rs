@@ -43,7 +43,7 @@ impl YamlNode {
         let (first, place) = events.by_ref().find(|(event, _)| {
             matches!(
                 event,
-                Event::MappingStart(..) | Event::SequenceStart(..) | Event::Scalar(..)
+                Event::MappingStart { .. } | Event::SequenceStart { .. } | Event::Scalar { .. }
             )
         })?;
         read_node(text, &first, place, &mut events)
@@ -84,8 +84,8 @@ fn read_node(text: &str, event: &Event<'_>, place: Range<usize>, events: &mut Ev
     let mut is_flow = text.get(start..)?.starts_with(['{', '[']);
 
     let (content, end) = match event {
-        Event::Scalar(..) | Event::Alias(..) => (Content::Scalar, start + text.get(place)?.trim_end().len()),
-        Event::SequenceStart(..) => {
+        Event::Scalar { .. } | Event::Alias { .. } => (Content::Scalar, start + text.get(place)?.trim_end().len()),
+        Event::SequenceStart { .. } => {
             let (items, closed_at) = read_items(text, events)?;
             // A block list without indentation starts at its first item, which may have brackets.
             is_flow &= items.first().is_none_or(|item| item.place.start > start);
@@ -96,7 +96,7 @@ fn read_node(text: &str, event: &Event<'_>, place: Range<usize>, events: &mut Ev
             };
             (Content::Sequence(items), end)
         }
-        Event::MappingStart(..) => {
+        Event::MappingStart { .. } => {
             let (fields, closed_at) = read_fields(text, events)?;
             let end = if is_flow {
                 end_of_closing_bracket(text, start..closed_at)?
@@ -119,7 +119,7 @@ fn read_items(text: &str, events: &mut Events<'_>) -> Option<(Vec<YamlNode>, usi
     let mut items = Vec::new();
     loop {
         let (event, place) = events.next()?;
-        if matches!(event, Event::SequenceEnd) {
+        if matches!(event, Event::SequenceEnd { .. }) {
             return Some((items, place.end));
         }
         items.push(read_node(text, &event, place, events)?);
@@ -132,8 +132,8 @@ fn read_fields(text: &str, events: &mut Events<'_>) -> Option<(Vec<YamlField>, u
     loop {
         let (event, name_place) = events.next()?;
         let name = match event {
-            Event::MappingEnd => return Some((fields, name_place.end)),
-            Event::Scalar(name, ..) => name.into_owned(),
+            Event::MappingEnd { .. } => return Some((fields, name_place.end)),
+            Event::Scalar { value: name, .. } => name.into_owned(),
             _ => return None,
         };
         let colon = name_place.end + text.get(name_place.end..)?.find(':')? + 1;

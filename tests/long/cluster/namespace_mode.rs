@@ -156,7 +156,7 @@ async fn control_plane(cluster: &Cluster) -> anyhow::Result<Channel> {
     for certificate in CertificateDer::pem_slice_iter(&STANDARD.decode(authority)?) {
         roots.add(certificate?)?;
     }
-    let provider = Arc::new(tokio_rustls::rustls::crypto::ring::default_provider());
+    let provider = Arc::new(gateway_tls_client::crypto_provider());
     let mut config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)

@@ -1,11 +1,5 @@
 //! One test for each file of real Ingresses in the folder `INGRESS_SAMPLES`. The files aren't in the repository.
 
-#![expect(
-    clippy::indexing_slicing,
-    clippy::expect_used,
-    reason = "a test that can't go on has failed"
-)]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};

@@ -20,7 +20,7 @@ import uuid
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 import yaml
 from cryptography import x509
@@ -32,7 +32,6 @@ from gateway_testing.mocks.certificates import Identity, issue
 from gateway_testing.mocks.servers import Servers
 from gateway_testing.net import server
 
-T = TypeVar("T")
 Manifest = str | Json
 
 CONTROLLER = "gateway.envoyproxy.io/gatewayclass-controller"
@@ -46,7 +45,7 @@ SETTING = ["FollowGatewayAPI"] if FOLLOWS_GATEWAY_API else []
 _VERSIONS = dict.fromkeys(("TLSRoute", "UDPRoute"), f"{manifests.GATEWAY_API}/v1")
 
 
-def either(default: T, following: T) -> T:
+def either[T](default: T, following: T) -> T:
     """The expected result of a rule that only FollowGatewayAPI follows."""
     return following if FOLLOWS_GATEWAY_API else default
 
@@ -227,7 +226,7 @@ class TrafficTest(unittest.TestCase):
         return {}
 
     @classmethod
-    def wait(cls, coroutine: Coroutine[Any, Any, T]) -> T:
+    def wait[T](cls, coroutine: Coroutine[Any, Any, T]) -> T:
         """Runs a coroutine in the thread of the backends."""
         return asyncio.run_coroutine_threadsafe(coroutine, cls._loop).result()
 

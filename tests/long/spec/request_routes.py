@@ -1,14 +1,11 @@
 """Builds HTTPRoutes and GRPCRoutes. The Route `NAME` serves `NAME.example.com` on the Gateway `edge`."""
 
 from collections.abc import Callable
-from typing import TypeVar
 
 import yaml
 
 from gateway_testing.data import Json
 from harness import BACKEND_PORTS, Manifest, TrafficTest, service
-
-Test = TypeVar("Test")
 
 KINDS = ("HTTPRoute", "GRPCRoute")
 HTTP, HTTPS, NAMED = 8080, 8443, 8081
@@ -73,7 +70,7 @@ def grpc_status(seen: Json) -> str | None:
     return status
 
 
-def given(*parts: Manifest) -> Callable[[Test], Test]:
+def given[Test](*parts: Manifest) -> Callable[[Test], Test]:
     """Adds manifests to the `objects` of the test's class."""
 
     def attach(test: Test) -> Test:

@@ -1,13 +1,6 @@
 //! What one change allocates on its way from a watch event to xDS bytes, their ACK and the status write. It must not
 //! depend on the number of routes. This is a binary of its own because it counts every allocation of the process.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    clippy::panic,
-    reason = "a test may fail"
-)]
-
 mod api_server;
 mod counting;
 mod lean_profile;

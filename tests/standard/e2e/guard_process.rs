@@ -1,7 +1,5 @@
 //! Envoy processes in standalone mode: start, adoption, restart and cleanup. Most tests use a fake Envoy.
 
-#![expect(clippy::unwrap_used, reason = "a test ends where something is not as it has to be")]
-
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,5 @@
 //! Real traffic through the real Envoy.
 
-#![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
-
 /// Makes two tests of `async fn $case(program: &Path)`: `$case::default_envoy` and `$case::oldest_envoy`.
 macro_rules! test_on_both_envoys {
     ($case:ident) => {

@@ -1,7 +1,5 @@
 //! Logins and tokens as real clients send them: URLs with a query, large tokens, and the Bearer scheme in any case.
 
-#![expect(clippy::unwrap_used, reason = "a test that can't go on has failed")]
-
 use std::net::Ipv4Addr;
 
 use axum::Router;

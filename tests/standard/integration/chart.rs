@@ -1,11 +1,5 @@
 //! The Helm chart, run by the real Helm: it gives the objects that `install` gives, and its generated files are current.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "a test that can't go on has failed"
-)]
-
 use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::process::Command;

@@ -1,8 +1,6 @@
 //! The errors that `explain` distinguishes. Each test checks the first broken layer, the finding code, and that the
 //! suggested fix works.
 
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test may fail")]
-
 use gateway_plugin_input::exit::Exit;
 use gateway_tests::oidc::{ANN_TOKEN, JWKS};
 use serde_json::Value;

@@ -24,7 +24,6 @@ pub(crate) fn run_plugin_utf8(arguments: &[&str], stdin: impl Read) -> (Exit, St
     )
 }
 
-#[expect(clippy::expect_used, reason = "unexpected output fails the test")]
 fn run_in(environment: &Environment, arguments: &[&str], mut stdin: impl Read) -> (Exit, String, String) {
     let arguments = ["kubectl-gateway"]
         .iter()

@@ -1,9 +1,4 @@
 //! The xDS server over real gRPC, in one process: what a client sees on the wire.
-#![expect(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that can't go on has failed"
-)]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

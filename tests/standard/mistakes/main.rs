@@ -4,8 +4,6 @@
 //!
 //! `make test` runs the first live test of each finding code. The names of the others end in `::sweep`.
 
-#![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
-
 mod blame;
 mod commands;
 mod company;

@@ -4,8 +4,6 @@
 //! clients by seed, and `trends` adds a fault after a healthy period. `make verdicts` runs more seeds than `make test-sweeps`, and
 //! `make verdicts CASE=NAME` runs one case.
 
-#![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
-
 mod cases;
 mod commands;
 mod generated;

@@ -1,6 +1,6 @@
 module envoy-api
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/cncf/xds/go v0.0.0-20260202195803-dba9d589def2

@@ -1,6 +1,9 @@
 //! A headless Chromium, controlled through the DevTools protocol over a pipe.
 
-#![expect(clippy::indexing_slicing, reason = "what a JSON document doesn't have is null")]
+#![cfg_attr(
+    not(test),
+    expect(clippy::indexing_slicing, reason = "what a JSON document doesn't have is null")
+)]
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};

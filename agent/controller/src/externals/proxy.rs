@@ -39,7 +39,7 @@ pub(super) async fn send(
     tls: &ClientConfig,
     mut request: Request<Empty<Bytes>>,
 ) -> Result<Response<Incoming>, FetchError> {
-    let proxy = Matcher::builder().all(url).build().intercept(request.uri());
+    let proxy = Matcher::builder().all(url).build_lossy().intercept(request.uri());
     let Some(proxy) = proxy.filter(|proxy| matches!(proxy.uri().scheme_str(), Some("http" | "https"))) else {
         return Err(FetchError::Permanent(
             "the agent's HTTPS_PROXY or HTTP_PROXY is not an http or https URL".to_owned(),

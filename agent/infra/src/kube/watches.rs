@@ -284,7 +284,7 @@ mod tests {
                     std::future::pending::<()>().await;
                 }
                 let away = left
-                    .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
+                    .try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
                     .is_ok();
                 let list =
                     r#"{"apiVersion": "v1", "kind": "SecretList", "metadata": {"resourceVersion": "1"}, "items": []}"#;

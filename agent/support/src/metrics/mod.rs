@@ -13,7 +13,6 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
 use self::samples::{MetricsReader, MetricsReading, SampleEncoder, StreamedMetrics};
-pub use self::text::escaped;
 
 pub mod samples;
 pub mod text;
@@ -284,7 +283,7 @@ impl GaugeSample {
 
     /// The series with one more label.
     pub fn with(mut self, label: &'static str, value: &str) -> Self {
-        self.labels.push((label, escaped(value)));
+        self.labels.push((label, value.to_owned()));
         self
     }
 }

@@ -121,11 +121,7 @@ fn needs_escapes(value: &str) -> bool {
     value.bytes().any(|byte| matches!(byte, b'\\' | b'"' | b'\n'))
 }
 
-/// A label value that comes from input. The registry escapes nothing, and one stray quote fails the whole scrape.
-pub fn escaped(value: &str) -> String {
-    if !needs_escapes(value) {
-        return value.to_owned();
-    }
+fn escaped(value: &str) -> String {
     value.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n")
 }
 

@@ -7,7 +7,6 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose,
     SerialNumber, date_time_ymd,
 };
-use tokio_rustls::rustls::crypto::ring;
 
 /// How long everything is valid, as in Envoy Gateway: five years.
 const VALID_FOR: Duration = Duration::from_hours(24 * 365 * 5);
@@ -226,7 +225,7 @@ fn serial() -> anyhow::Result<(SerialNumber, String)> {
 }
 
 fn random(bytes: &mut [u8]) -> anyhow::Result<()> {
-    ring::default_provider()
+    gateway_tls_client::crypto_provider()
         .secure_random
         .fill(bytes)
         .map_err(|_| anyhow::anyhow!("can't get random numbers from the operating system"))

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 pub use gateway_tls_client::certificates;
 use tokio::sync::watch;
-use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
+use tokio_rustls::rustls::crypto::CryptoProvider;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
@@ -111,7 +111,7 @@ impl TlsFiles {
         let key = PrivateKeyDer::from_pem_slice(key)
             // The parser's message could quote the key.
             .map_err(|_| unusable("tls.key", "no PEM private key found".to_owned()))?;
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(gateway_tls_client::crypto_provider());
         let verifier = client_verifier(policy, authorities, &provider).map_err(|why| unusable("ca.crt", why))?;
 
         let mut config = ServerConfig::builder_with_provider(provider)

@@ -22,8 +22,8 @@ pub(super) fn first_ambiguity(text: &str) -> Option<&'static str> {
         if !is_first_key && matches!(event.scalar(), Some(("<<", _))) {
             return Some("a merge key `<<` that isn't the first key of its mapping");
         }
-        if event.is_node() || matches!(event, Event::MappingEnd) {
-            is_first_key = matches!(event, Event::MappingStart(..));
+        if event.is_node() || matches!(event, Event::MappingEnd { .. }) {
+            is_first_key = matches!(event, Event::MappingStart { .. });
         }
     }
     None

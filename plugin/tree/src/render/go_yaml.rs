@@ -35,7 +35,7 @@ fn with_plain_booleans(text: &str) -> String {
     let mut result = String::new();
     let mut copied = 0;
     for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {
-        if let Some((word, ScalarStyle::Plain)) = event.scalar()
+        if let Some((word, ScalarStyle::Plain { .. })) = event.scalar()
             && event.tag().is_none()
             && let Some(replacement) = boolean(word)
             && let Some(range) = span.byte_range()

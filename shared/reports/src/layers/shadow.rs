@@ -263,7 +263,7 @@ fn record_http(
         let first_rule = *first_rule_by_match.entry(overlap_key(ir_route)).or_insert(rule);
 
         let winner = match preceding_route(context, listener, summary, &id, ir_route) {
-            Some(other) => Some(Winner::Route(other.kind.kind().to_owned(), other.key.clone())),
+            Some(other) => Some(Winner::Route(other.kind.kind().to_owned(), other.key)),
             None if first_rule < rule => Some(Winner::Rule(first_rule)),
             None => preceding_pattern(context, ir_key, listener, &id, ir_route),
         };

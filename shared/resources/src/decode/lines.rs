@@ -43,21 +43,21 @@ impl LineIndex {
         for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {
             let line = first + span.start.line().saturating_sub(1);
             match event {
-                Event::Scalar(text, ..) => {
+                Event::Scalar { value: text, .. } => {
                     index.visit_node(stack.last_mut(), &text, line);
                 }
-                Event::Alias(..) => {
+                Event::Alias { .. } => {
                     index.visit_node(stack.last_mut(), "", line);
                 }
-                Event::MappingStart(..) => {
+                Event::MappingStart { .. } => {
                     let path = index.visit_collection(stack.last_mut(), line);
                     stack.push(Frame::Mapping { path, key: None });
                 }
-                Event::SequenceStart(..) => {
+                Event::SequenceStart { .. } => {
                     let path = index.visit_collection(stack.last_mut(), line);
                     stack.push(Frame::Sequence { path, next: 0 });
                 }
-                Event::MappingEnd | Event::SequenceEnd => {
+                Event::MappingEnd { .. } | Event::SequenceEnd { .. } => {
                     stack.pop();
                 }
                 _ => {}

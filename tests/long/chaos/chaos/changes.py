@@ -88,7 +88,7 @@ class Changes:
                 change = await make()
             self.awaited = change.route
             await self.check_wait(change)
-            with contextlib.suppress(asyncio.TimeoutError):
+            with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self.woken.wait(), chance.uniform(1, 4))
 
     async def check_wait(self, change: Change) -> None:

@@ -163,5 +163,5 @@ class FaultProxy:
         if self.mode in (Mode.SILENT, Mode.SLOW):
             self.hits += 1
             seconds = self.random.uniform(0.2, 3) if self.mode is Mode.SLOW else None
-            with contextlib.suppress(asyncio.TimeoutError):
+            with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self.healthy.wait(), seconds)

@@ -5,9 +5,6 @@ import os
 import time
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 class Aborted(Exception):
@@ -38,7 +35,7 @@ async def run(*command: str | Path) -> str:
     return output
 
 
-async def until(what: str, check: Callable[[], Awaitable[T | None]], seconds: float = 120, pause: float = 0.2) -> T:
+async def until[T](what: str, check: Callable[[], Awaitable[T | None]], seconds: float = 120, pause: float = 0.2) -> T:
     """Returns the first result of `check` that is true."""
     deadline = time.monotonic() + seconds
     while not (result := await check()):

@@ -7,7 +7,6 @@ import socket
 import ssl
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
-from typing import TypeVar
 
 from aioquic.quic.configuration import QuicConfiguration
 from cryptography import x509
@@ -24,8 +23,6 @@ from gateway_testing.net.message import Message, joined, request
 VALUED_HEADERS = ("x-version", "x-policy")
 # `connection` only shows whether a listener drains.
 IGNORED_HEADERS = (":status", "connection")
-
-Key = TypeVar("Key")
 
 
 @dataclass(frozen=True)
@@ -84,7 +81,7 @@ class Subject:
     parent: str = ""
 
     @classmethod
-    def of_row(cls, row: Json, parent: str = "") -> "Subject":
+    def of_row(cls, row: Json, parent: str = "") -> Subject:
         return cls(row["object"]["kind"], row["object"].get("namespace", ""), row["object"]["name"], parent)
 
     def __str__(self) -> str:
@@ -92,7 +89,7 @@ class Subject:
         return f"{text} at {self.parent}" if self.parent else text
 
 
-def changes(
+def changes[Key](
     old: Mapping[Key, object], new: Mapping[Key, object], when: str, exempt: Collection[object] = ()
 ) -> list[str]:
     """One line for each key that has different values. `when` introduces the new value."""
@@ -107,7 +104,7 @@ class Observation:
     responses: dict[Request, Response]
     statuses: dict[Subject, str]
 
-    def differences(self, other: "Observation", when: str, exempt: Collection[Request | Subject] = ()) -> list[str]:
+    def differences(self, other: Observation, when: str, exempt: Collection[Request | Subject] = ()) -> list[str]:
         """One line for each response and status that differs."""
         found = changes(self.responses, other.responses, when, exempt)
         return found + changes(self.statuses, other.statuses, when, exempt)

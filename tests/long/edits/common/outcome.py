@@ -27,12 +27,12 @@ class Outcome:
     facts: Facts
     attempts: tuple[Facts, ...]
 
-    def is_among(self, known: set["Outcome"]) -> bool:
+    def is_among(self, known: set[Outcome]) -> bool:
         """A retry picks its backend anew, so an earlier attempt may equal that of any known outcome."""
         attempts = {attempt for each in known for attempt in each.attempts}
         return any(each.facts == self.facts for each in known) and attempts.issuperset(self.attempts)
 
-    def before_rotations(self, rotations: dict[str, str]) -> "Outcome":
+    def before_rotations(self, rotations: dict[str, str]) -> Outcome:
         """The outcome with the first value of each credential that is replaced in place."""
 
         def restored(facts: Facts) -> Facts:

@@ -41,7 +41,7 @@ class Figures:
     shares: defaultdict[str, list[bool]] = field(default_factory=lambda: defaultdict(list))
     times: defaultdict[str, list[float | None]] = field(default_factory=lambda: defaultdict(list))
 
-    def add(self, other: "Figures") -> None:
+    def add(self, other: Figures) -> None:
         """Adds the figures of a case to these totals."""
         self.counts.update(other.counts)
         for name, share in other.shares.items():

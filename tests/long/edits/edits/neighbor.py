@@ -58,7 +58,7 @@ class Neighbor:
                 echo = await asyncio.wait_for(opening(), PATIENCE)
                 await self._exchange(echo)
                 self._streams[name] = echo
-            except (WrongReplyError, asyncio.TimeoutError, EOFError, OSError) as error:
+            except (WrongReplyError, EOFError, OSError) as error:
                 self.experience.errors.append(f"the {name} never opened: {error!r}")
 
     async def hold(self, done: asyncio.Future[None]) -> None:
@@ -77,9 +77,9 @@ class Neighbor:
         try:
             await self._exchange(echo)
             return True
-        except (WrongReplyError, asyncio.TimeoutError) as error:
+        except (TimeoutError, WrongReplyError) as error:
             self.experience.errors.append(f"the {name} failed {self._now()}: {error!r}")
-        except (EOFError, OSError):
+        except EOFError, OSError:
             self.experience.drain_signs[f"{name} closed"] = self._now()
         return False
 

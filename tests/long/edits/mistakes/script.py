@@ -4,7 +4,6 @@ import enum
 import random
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import TypeVar
 
 from common.installation import Disturbance
 from common.mocks import SERVERS
@@ -19,8 +18,6 @@ AUTHORS = ("lab", "den")
 PROTECTIONS = (Auth.JWT, Auth.API_KEY, Auth.BASIC, Auth.HTTP_SERVICE, Auth.GRPC_SERVICE)
 # The longest wait for something that is to happen during the search for the culprit.
 SEARCH_SECONDS = 0.6
-
-Card = TypeVar("Card")
 
 
 @dataclass(frozen=True)
@@ -77,7 +74,7 @@ class Round:
         return "; ".join(parts)
 
 
-def _dealt(deck: str, cards: Sequence[Card], number: int) -> Card:
+def _dealt[Card](deck: str, cards: Sequence[Card], number: int) -> Card:
     """Each card comes once before any comes again, so that a small sample has them all."""
     turn, place = divmod(number, len(cards))
     return random.Random(f"{deck} {turn}").sample(cards, len(cards))[place]

@@ -33,7 +33,7 @@ async def _until_closed(address: str, port: int) -> None:
     while time.monotonic() < deadline:
         try:
             _, writer = await asyncio.wait_for(asyncio.open_connection(address, port), 1)
-        except (OSError, asyncio.TimeoutError):
+        except OSError:
             return
         writer.close()
         await asyncio.sleep(POLL_SECONDS)

@@ -32,7 +32,7 @@ class Gateway(enum.Enum):
         return self.name.lower()
 
     @classmethod
-    def of_port(cls, offset: int) -> "Gateway":
+    def of_port(cls, offset: int) -> Gateway:
         """The Gateway with that HTTP or HTTPS port."""
         return cls(offset - offset % 2)
 
@@ -44,7 +44,7 @@ class Keys:
     identities: dict[tuple[str, Pem], certificates.Identity]
 
     @classmethod
-    def issue(cls) -> "Keys":
+    def issue(cls) -> Keys:
         """New ones."""
         identities = {}
         for version in Pem:

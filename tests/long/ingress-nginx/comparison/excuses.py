@@ -176,13 +176,13 @@ class Note:
     returns_500: bool
 
     @staticmethod
-    def parse(note: Json) -> "Note":
+    def parse(note: Json) -> Note:
         return Note(
             note["subject"], note["treatment"], tuple(note["details"]), note["needsDecision"], note["returns500"]
         )
 
     @staticmethod
-    def of_skipped_ingress(reason: str) -> "Note":
+    def of_skipped_ingress(reason: str) -> Note:
         return Note("skipped", "skipped", (reason,), needs_decision=False, returns_500=False)
 
     @property

@@ -85,7 +85,7 @@ async def _sends_more(stream: Stream) -> bool:
     """Whether the proxy sends more before a slow backend responds. Raises EOFError if it closes the connection."""
     try:
         await asyncio.wait_for(stream.peek(1), SLOW_SECONDS)
-    except asyncio.TimeoutError:
+    except TimeoutError:
         return False
     return True
 

@@ -42,7 +42,7 @@ class Listener(socketserver.ThreadingTCPServer):
 
     daemon_threads = True
 
-    def __init__(self, mocks: "Mocks", name: str, handler: type[socketserver.BaseRequestHandler]) -> None:
+    def __init__(self, mocks: Mocks, name: str, handler: type[socketserver.BaseRequestHandler]) -> None:
         super().__init__(("127.0.0.1", 0), handler)
         self.mocks = mocks
         self.name = name

@@ -7,10 +7,9 @@ import subprocess
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 Json = dict[str, Any]
-T = TypeVar("T")
 
 FOLDER = Path(__file__).resolve().parent.parent
 ROOT = FOLDER.parents[2]
@@ -68,7 +67,7 @@ def plugin(*arguments: str, stdin: str = "", code: int = 0) -> str:
     return " ".join((result.stdout + result.stderr).split())
 
 
-def eventually(what: str, check: Callable[[], T]) -> T:
+def eventually[T](what: str, check: Callable[[], T]) -> T:
     """Repeats `check` until it raises no CheckError."""
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while True:

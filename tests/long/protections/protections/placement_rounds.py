@@ -64,7 +64,7 @@ class _Judge:
         response: Json = {"status": client.TIMEOUT}
         if way.protocol == "UDP":
             # A closed listener drops datagrams.
-            with contextlib.suppress(asyncio.TimeoutError):
+            with contextlib.suppress(TimeoutError):
                 response = await asyncio.wait_for(sender.send(request, key), client.SHORT_PATIENCE)
         elif keep:
             session = Session(sender, request)

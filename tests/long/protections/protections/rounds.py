@@ -57,7 +57,7 @@ async def _hold_connection(client: Client, stack: contextlib.ExitStack) -> None:
         try:
             await http1.exchange(stream, client.message({}, "held"))
             return
-        except (EOFError, OSError):
+        except EOFError, OSError:
             if not attempts_left:
                 raise
             await asyncio.sleep(0.1)

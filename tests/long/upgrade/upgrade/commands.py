@@ -5,9 +5,6 @@ import shlex
 import time
 from collections.abc import Awaitable, Callable, Container
 from pathlib import Path
-from typing import TypeVar
-
-T = TypeVar("T")
 
 TIMEOUT_SECONDS = 300
 
@@ -33,7 +30,7 @@ async def run(*command: str | Path, stdin: str = "", codes: Container[int | None
     return output.decode()
 
 
-async def eventually(what: str, check: Callable[[], Awaitable[T]]) -> T:
+async def eventually[T](what: str, check: Callable[[], Awaitable[T]]) -> T:
     """Repeats `check` until it raises no CheckError."""
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while True:

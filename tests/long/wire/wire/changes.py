@@ -153,7 +153,7 @@ async def _renew(envoy: Proxy, streams: dict[str, Echo], write: Callable[[], Non
 async def _is_open(echo: Echo) -> bool:
     try:
         return await asyncio.wait_for(echo(b"ping"), PATIENCE) == b"ping"
-    except (asyncio.TimeoutError, EOFError, OSError):
+    except EOFError, OSError:
         return False
 
 

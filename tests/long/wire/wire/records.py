@@ -38,7 +38,7 @@ class Record:
     case: str
     values: tuple[tuple[str, str], ...]
 
-    def renamed(self, names: dict[str, str]) -> "Record":
+    def renamed(self, names: dict[str, str]) -> Record:
         """The record with another text for each value that is among the names."""
         return Record(self.channel, self.case, tuple((key, names.get(value, value)) for key, value in self.values))
 

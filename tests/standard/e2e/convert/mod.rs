@@ -1,5 +1,4 @@
 //! `convert`: its model against a real nginx, and its manifests on a real Envoy.
-#![expect(clippy::indexing_slicing, reason = "a test may fail")]
 
 mod generated;
 mod nginx;

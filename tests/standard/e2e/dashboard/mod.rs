@@ -1,8 +1,6 @@
 //! The agent's dashboard through `kubectl gateway dashboard`: the content of its pages, access control, and how a real
 //! browser shows them.
 
-#![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
-
 mod browser_checks;
 mod route_checks;
 

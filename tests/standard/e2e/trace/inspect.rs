@@ -1,9 +1,4 @@
 //! The commands that look into proxies, typed as for an agent on this host: what these have, count and log.
-#![expect(
-    clippy::indexing_slicing,
-    clippy::panic,
-    reason = "a test that can't go on has failed"
-)]
 
 use std::collections::BTreeMap;
 use std::time::Duration;

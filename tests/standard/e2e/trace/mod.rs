@@ -1,7 +1,5 @@
 //! What `trace` foretells against what the real Envoy does: generated route tables, and requests to each of them.
 
-#![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
-
 mod address;
 mod bundle;
 mod client_flow;

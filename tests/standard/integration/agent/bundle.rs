@@ -34,7 +34,6 @@ fn redirect(name: &str, path: &str) -> String {
 /// A folder with `objects.yaml` and `bundle.tar.gz`.
 struct Recorded(TempDir);
 
-#[expect(clippy::unwrap_used, reason = "a file that can't be written fails the test")]
 impl Recorded {
     /// Records an agent after its proxy has rejected `manifest`, which shows in the report of the given object.
     async fn after_rejection(manifest: &str, [kind, namespace, name]: [&str; 3]) -> Self {

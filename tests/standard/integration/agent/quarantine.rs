@@ -107,7 +107,7 @@ async fn only_nacked_routes_are_quarantined_while_other_routes_keep_changing() {
 
     // One route changes all the time, and others are added.
     let burst = async {
-        for number in 0.. {
+        for number in 0..u32::MAX {
             let route = |name: &str| http_route(name, &format!("  hostnames: [{name}-{number}.example.com]"));
             agent.write("busy.yaml", &[&route("busy")]);
             agent.write(&format!("added{number}.yaml"), &[&route(&format!("added{number}"))]);

@@ -1,5 +1,4 @@
 //! Invalid input: the plugin reports the error and its location, exits with 65, and never panics.
-#![expect(clippy::unwrap_used, reason = "a test that can't go on has failed")]
 
 mod hostile_text;
 mod limits;

@@ -1,5 +1,4 @@
 //! Conventions that the compiler doesn't check: pure crates, file headers and names, and links in the docs.
-#![expect(clippy::expect_used, reason = "an unreadable file fails the test")]
 
 mod commands;
 mod decoded_fields;

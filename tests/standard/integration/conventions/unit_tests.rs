@@ -11,7 +11,6 @@ use crate::conventions::{root, sources};
 const TEST_ATTRIBUTES: [&str; 4] = ["#[test]", "#[tokio::test", "#[cfg(test)]", "#[cfg_attr(test,"];
 
 /// The source folders of the workspace's libraries that have `test = false`.
-#[expect(clippy::indexing_slicing, reason = "a missing field of a JSON value is null")]
 fn folders_without_unit_tests() -> Vec<String> {
     let output = Command::new(env!("CARGO"))
         .args(["metadata", "--offline", "--no-deps", "--format-version=1"])

@@ -1,8 +1,6 @@
 //! The three checked-in descriptor files match Envoy's API in `tests/support/envoy-api`, and the `envoy-types` package.
 //! They are checked in so that a build needs only its sources. `make generate` writes them.
 
-#![expect(clippy::panic, clippy::unwrap_used, reason = "a test that can't go on has failed")]
-
 mod rules;
 
 use std::collections::BTreeMap;

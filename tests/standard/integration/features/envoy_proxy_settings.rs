@@ -1,11 +1,5 @@
 //! EnvoyProxy settings that show in a fleet's Kubernetes objects, and those that are ignored or deprecated.
 
-#![expect(
-    clippy::indexing_slicing,
-    clippy::unwrap_used,
-    reason = "unexpected output fails the test"
-)]
-
 use gateway_tests::manifests::{GATEWAY, file};
 use serde_json::{Value, json};
 

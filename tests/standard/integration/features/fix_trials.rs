@@ -1,11 +1,5 @@
 //! A fix is offered only if it works on a copy of the objects.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "unexpected output fails the test"
-)]
-
 use serde_json::Value;
 
 use super::near_misses::{PLATFORM, TO_APP, route};

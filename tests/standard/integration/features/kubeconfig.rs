@@ -1,7 +1,5 @@
 //! The credentials and certificates of a kubeconfig, compared with kubectl on a mock API server and OIDC issuer.
 
-#![expect(clippy::unwrap_used, reason = "a failed setup fails the test")]
-
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
@@ -100,7 +98,9 @@ impl MockServer {
         let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
         params.is_ca = is_ca;
         let certificate = params.self_signed(&key).unwrap();
-        let tls = ServerConfig::builder()
+        let tls = ServerConfig::builder_with_provider(Arc::new(gateway_tls_client::crypto_provider()))
+            .with_safe_default_protocol_versions()
+            .unwrap()
             .with_no_client_auth()
             .with_single_cert(
                 vec![certificate.der().clone()],

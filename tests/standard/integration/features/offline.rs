@@ -1,7 +1,5 @@
 //! Runs the plugin on manifests, without an agent.
 
-#![expect(clippy::panic, reason = "unexpected output fails the test")]
-
 pub(crate) use gateway_pipeline_tests::translated::TranslatedManifests;
 use gateway_plugin_input::exit::Exit;
 

@@ -1,11 +1,5 @@
 //! What the owner of a Gateway can't do with its EnvoyProxy and labels (docs/operating/security.md).
 
-#![expect(
-    clippy::indexing_slicing,
-    clippy::unwrap_used,
-    reason = "unexpected output fails the test"
-)]
-
 use gateway_api::envoy_gateway::defaults::ENVOY_PROXY_IMAGE;
 use gateway_plugin_input::exit::Exit;
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};

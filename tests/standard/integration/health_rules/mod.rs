@@ -1,12 +1,5 @@
 //! The health rules for Argo CD and Flux in `examples/gitops`, on the statuses that the agent writes.
 
-#![expect(
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::panic,
-    reason = "a test that can't go on has failed"
-)]
-
 mod deployment_tools;
 mod release;
 

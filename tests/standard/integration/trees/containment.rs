@@ -19,7 +19,6 @@ struct Server {
     connections: Arc<AtomicUsize>,
 }
 
-#[expect(clippy::unwrap_used, reason = "a server that can't listen fails the test")]
 impl Server {
     fn with(body: String) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -85,7 +85,6 @@ struct Repository(tempfile::TempDir);
 /// The exit code, and stdout followed by stderr with single spaces between the words and with relative paths.
 struct Output(Exit, String);
 
-#[expect(clippy::unwrap_used, reason = "a file that can't be written fails the test")]
 impl Repository {
     fn with(files: &[(&str, &str)]) -> Self {
         let repository = Self(tempfile::tempdir().unwrap());

@@ -13,7 +13,6 @@ fn shop(route: &str) -> Repository {
     ])
 }
 
-#[expect(clippy::unwrap_used, reason = "a missing Git fails the test")]
 fn git(repository: &Repository, command: &str) {
     let settings =
         "-c user.name=test -c user.email=test@example.com -c commit.gpgsign=false -c protocol.file.allow=always";

@@ -1,11 +1,5 @@
 //! One mistake gives one finding, which names every field that it affects.
 
-#![expect(
-    clippy::indexing_slicing,
-    clippy::unwrap_used,
-    reason = "unexpected output fails the test"
-)]
-
 use gateway_plugin_input::exit::Exit;
 use serde_json::Value;
 

@@ -1,5 +1,4 @@
 //! The links of findings and rows, which say as data what their sentences say.
-#![expect(clippy::unwrap_used, reason = "a missing finding fails the test")]
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::query::{ExplainKind, ExplainQuery};

@@ -1,7 +1,5 @@
 //! The `envoy-gateway` metadata: proxies get it only if something in their fleet can read it.
 
-#![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
-
 use gateway_pipeline::Snapshot;
 use gateway_pipeline_tests::certificates::{TestCa, secret};
 use gateway_pipeline_tests::manifests::{GATEWAY, filter_ref, http_route, route_filter, service};

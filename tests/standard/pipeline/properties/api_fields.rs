@@ -2,12 +2,6 @@
 //!
 //! The tests that need upstream's CRDs are ignored; `make score` runs them.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "a test that can't go on has failed"
-)]
-
 use std::error::Error;
 use std::path::Path;
 use std::str::FromStr;

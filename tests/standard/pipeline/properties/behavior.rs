@@ -1,9 +1,4 @@
 //! What Envoy does with the traffic of one host, read from its resources.
-#![expect(
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    reason = "a test that can't go on has failed"
-)]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

@@ -3,12 +3,6 @@
 //!
 //! The tests that need upstream's CRDs are ignored; `make score` runs them.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "a test that can't go on has failed"
-)]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
 

@@ -1,11 +1,5 @@
 //! The table of fields that are not fully supported, in `docs/fields.md`, agrees with the CRDs and the translator.
 
-#![expect(
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    reason = "a test that can't go on has failed"
-)]
-
 use std::collections::BTreeMap;
 
 use gateway_resources::crds;

@@ -1,13 +1,6 @@
 //! Every field of Backend, HTTPRouteFilter and EnvoyProxy has an effect: changing it in an example changes the xDS
 //! resources or the rendered objects. A field without effect is reported to the user.
 
-#![expect(
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::panic,
-    reason = "a test may fail"
-)]
-
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

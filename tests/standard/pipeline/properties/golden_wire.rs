@@ -1,5 +1,4 @@
 //! For every golden case, proxies are sent the table with hashed names, and without its metadata unless that is read.
-#![expect(clippy::expect_used, reason = "an unreadable case fails the test")]
 
 use std::collections::BTreeSet;
 use std::fs;

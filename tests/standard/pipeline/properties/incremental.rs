@@ -1,10 +1,5 @@
 //! Properties of the whole pipeline: an incremental result equals one from an empty cache, the order of the inputs
 //! changes nothing, and one broken object leaves the others alone.
-#![expect(
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    reason = "a test that can't go on has failed"
-)]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;

@@ -1,5 +1,4 @@
 //! Every XdsIR and InfraIR of the corpus survives decoding and encoding.
-#![expect(clippy::expect_used, clippy::panic, reason = "an unreadable case fails the test")]
 
 use std::fs;
 use std::path::Path;

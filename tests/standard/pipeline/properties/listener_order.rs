@@ -1,11 +1,5 @@
 //! The order of a Gateway's listeners and of the objects changes names, and no behavior.
 
-#![expect(
-    clippy::indexing_slicing,
-    clippy::unwrap_used,
-    reason = "a missing field fails the test"
-)]
-
 use std::collections::BTreeMap;
 
 use gateway_pipeline_tests::certificates::{TestCa, secret};

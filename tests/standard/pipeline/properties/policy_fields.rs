@@ -1,10 +1,5 @@
 //! Every policy field affects the IR or the policy's status: removing any field from a full policy changes one of them.
 //! Together, the full policies have every field.
-#![expect(
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    reason = "a test that can't go on has failed"
-)]
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

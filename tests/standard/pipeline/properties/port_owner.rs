@@ -1,9 +1,4 @@
 //! A tenant's ClientTrafficPolicy changes only that tenant's filter chains, whichever fields it has.
-#![expect(
-    clippy::indexing_slicing,
-    clippy::unwrap_used,
-    reason = "a missing field fails the test"
-)]
 
 use gateway_pipeline_tests::certificates::{TestCa, secret};
 use gateway_pipeline_tests::manifests::GATEWAY;

@@ -181,7 +181,6 @@ fn setting(name: &str, host: u8) -> DestinationSetting {
     }
 }
 
-#[expect(clippy::expect_used, reason = "a test that can't go on has failed")]
 fn metadata_header() -> AddHeader {
     let header = serde_json::json!({"name": "x-from", "value": ["%METADATA(ROUTE:envoy-gateway)%"]});
     serde_json::from_value(header).expect("it is a header")

@@ -67,4 +67,6 @@ def table(results: list[Result]) -> str:
     rows = [["routes", *cells([r["routes"] for r in results])]]
     rows += [[name, *cells([field(r) for r in results])] for name, field in ROWS.items()]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return "\n".join("   ".join([row[0].ljust(widths[0]), *map(str.rjust, row[1:], widths[1:])]) for row in rows)
+    return "\n".join(
+        "   ".join([row[0].ljust(widths[0]), *map(str.rjust, row[1:], widths[1:], strict=True)]) for row in rows
+    )

@@ -67,7 +67,7 @@ async def is_ready(folder: Path) -> bool:
     """Whether Envoy has started its workers."""
     try:
         return (await _get(folder, "/ready")).status == 200
-    except (LoadError, EOFError, OSError):
+    except LoadError, EOFError, OSError:
         # The socket is missing or refuses connections until Envoy has started.
         return False
 

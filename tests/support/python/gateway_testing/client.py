@@ -82,7 +82,7 @@ class Client:
         patience = SHORT_PATIENCE if request.get("withheld") else PATIENCE
         try:
             reply, connection = await asyncio.wait_for(self._exchange(request, key), patience)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             return {"status": TIMEOUT}
         except (EOFError, OSError) as error:
             return {"status": CLOSED, "error": str(error)}
@@ -174,9 +174,9 @@ class Session:
         """The response, or a message with the status CLOSED or TIMEOUT."""
         try:
             reply = await asyncio.wait_for(self._exchange(self._client.message(self._request, key)), PATIENCE)
-        except (asyncio.TimeoutError, EOFError, OSError) as error:
+        except (EOFError, OSError) as error:
             self.close()
-            return Message([(":status", TIMEOUT if isinstance(error, asyncio.TimeoutError) else CLOSED)])
+            return Message([(":status", TIMEOUT if isinstance(error, TimeoutError) else CLOSED)])
         self.responses += 1
         tunnel = reply.get(":status") == "101" or self._request.get("method") == "CONNECT"
         if tunnel or reply.get("connection") == "close" or (self._http2 and self._http2.going_away):

@@ -8,17 +8,12 @@ import time
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Hashable, Iterable
 from dataclasses import dataclass, field
-from typing import Generic, TypeVar
 
 from gateway_testing.net.connection import Connection
 from gateway_testing.net.message import Message
 
 # `on_schedule` waits at least this long, because each wake-up costs CPU time.
 TICK_SECONDS = 0.02
-
-RequestT = TypeVar("RequestT")
-# How a client describes a failed request. Equal failures are counted together.
-FailureT = TypeVar("FailureT", bound=Hashable)
 
 
 async def turns(
@@ -55,7 +50,7 @@ async def until_response(
             raise TimeoutError(f"after {seconds} s, {request.get(':authority')} still responds with {reply.headers}")
 
 
-async def on_schedule(
+async def on_schedule[RequestT](
     schedule: Iterable[tuple[float, RequestT]],
     connections: list[Connection],
     send: Callable[[Connection, RequestT], Awaitable[None]],
@@ -81,8 +76,8 @@ async def on_schedule(
 
 
 @dataclass
-class Tally(Generic[FailureT]):
-    """The number of requests by client name, and the Unix times at which each failure happened."""
+class Tally[FailureT: Hashable]:
+    """The number of requests by client name, and the Unix times of each failure. Equal failures count together."""
 
     sent: Counter[str] = field(default_factory=Counter)
     failures: dict[FailureT, list[float]] = field(default_factory=dict)
@@ -94,7 +89,7 @@ class Tally(Generic[FailureT]):
         return sum(len(times) for times in self.failures.values())
 
 
-class Traffic(Generic[FailureT]):
+class Traffic[FailureT: Hashable]:
     """Counted clients for a program without an event loop. Each has a thread, until `finish` or the program's end."""
 
     def __init__(self, pause_seconds: float) -> None:

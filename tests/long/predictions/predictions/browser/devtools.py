@@ -42,7 +42,7 @@ class DevTools:
     async def _read(self) -> Json:
         try:
             data = await asyncio.wait_for(self._messages.readuntil(b"\0"), PATIENCE_SECONDS)
-        except (asyncio.TimeoutError, asyncio.IncompleteReadError) as error:
+        except (TimeoutError, asyncio.IncompleteReadError) as error:
             raise BrowserError(f"Chromium does not respond: {error!r}") from error
         message: Json = json.loads(data[:-1])
         if "method" in message:
@@ -115,6 +115,6 @@ async def running(binary: Path, profile: Path, flags: list[str]) -> AsyncIterato
         process.stdin.close()
         try:
             await asyncio.wait_for(process.communicate(), PATIENCE_SECONDS)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             process.kill()
             await process.wait()

@@ -48,7 +48,6 @@ fn respond(mut stream: impl Write, head: &str) -> std::io::Result<()> {
     stream.flush()
 }
 
-#[expect(clippy::unwrap_used, reason = "a server that can't start fails the test")]
 impl MockGateway {
     fn start(tls: &Arc<ServerConfig>, location: &'static str, other_name: OtherServerName) -> Self {
         let http = TcpListener::bind("127.0.0.1:0").unwrap();

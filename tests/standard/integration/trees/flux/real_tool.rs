@@ -3,8 +3,6 @@
 //! `FLUX_SEEDS` sets the number of trees, and a quarter of it the number of batches of expressions. `FIRST_SEED` is
 //! the seed of the first.
 
-#![expect(clippy::unwrap_used, reason = "a tool that can't be run fails the test")]
-
 use std::fs::File;
 use std::ops::Range;
 

@@ -30,7 +30,6 @@ fn digest(bytes: &[u8]) -> String {
     format!("sha256:{}", hash(bytes, 32))
 }
 
-#[expect(clippy::unwrap_used, reason = "a registry that can't start fails the test")]
 impl Registry {
     fn start() -> Self {
         let work = Repository::with(&[]);
@@ -135,7 +134,6 @@ fn download(repository: &Repository, cache: &Repository) -> Output {
     ))
 }
 
-#[expect(clippy::unwrap_used, reason = "a cache that can't be listed fails the test")]
 fn entries(cache: &Repository) -> Vec<std::path::PathBuf> {
     let Ok(entries) = cache.path("charts").read_dir() else {
         return Vec::new();

@@ -94,7 +94,6 @@ const VALUES: [&str; 16] = [
 /// What `--set` and `--set-string` get.
 const PARAMETERS: [&str; 6] = ["true", "null", "007", "12", "{x,z}", "no"];
 
-#[expect(clippy::expect_used, reason = "a variable that is no number fails the test")]
 fn seeds() -> Range<u64> {
     let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().expect("a number"));
     let first = number("FIRST_SEED", 1);
@@ -107,7 +106,6 @@ fn pick(rng: &mut SeededRng, choices: &[&'static str]) -> &'static str {
 
 /// Requires that the plugin reads `tree` as `tool` prints it, together with the objects `others`. If `tool` fails, the
 /// plugin has to report that. Returns whether objects were compared.
-#[expect(clippy::unwrap_used, reason = "a tool that can't start fails the test")]
 fn compare(tree: &Repository, tool: &mut Command, others: &str, seed: u64) -> bool {
     let output = tool.current_dir(tree.path("")).output().unwrap();
     if !output.status.success() {

@@ -1,7 +1,5 @@
 //! Cluster settings: health check protocols, HTTP versions, policies on backends and the rate limit service's cluster.
 
-#![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
-
 use gateway_api::config::Config;
 use gateway_pipeline::{self as pipeline, Cache, PipelineOutput};
 use gateway_pipeline_tests::contains::assert_contains;

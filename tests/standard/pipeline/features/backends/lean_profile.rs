@@ -1,7 +1,5 @@
 //! The lean profile: which fleets have it, and which rules share the cluster of their backend.
 
-#![expect(clippy::indexing_slicing, reason = "a test that can't go on has failed")]
-
 use gateway_api::envoy_proxy::profile::{PROFILE_ANNOTATION, ProxyProfile};
 use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
 use gateway_pipeline_tests::pipeline::Pipeline;

@@ -1,12 +1,6 @@
 //! Bugs that Envoy Gateway fixed after 1.9.0, or has a pending fix for. Each is fixed with every `behavior`,
 //! except where `v1.9` users rely on the old result: the path of session cookies, and the layout of Lua filters.
 
-#![expect(
-    clippy::indexing_slicing,
-    clippy::unwrap_used,
-    reason = "unexpected output fails the test"
-)]
-
 use gateway_pipeline_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_pipeline_tests::samples::upstream_fixes::{ON_ROUTE, TO_CART, object};
 use gateway_pipeline_tests::translated::{TranslatedManifests, translated};

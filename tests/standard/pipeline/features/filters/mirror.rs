@@ -1,7 +1,5 @@
 //! `RequestMirror`: a copy of all or some requests goes to another backend.
 
-#![expect(clippy::indexing_slicing, reason = "unexpected output fails the test")]
-
 use gateway_pipeline_tests::contains::assert_contains;
 use gateway_pipeline_tests::manifests::{GATEWAY, filter_ref, http_route, route_filter, service};
 use gateway_pipeline_tests::pipeline::Pipeline;

@@ -1,7 +1,5 @@
 //! What the owner of a port keeps when it makes a mistake, and when another team's listener comes later.
 
-#![expect(clippy::indexing_slicing, reason = "unexpected output fails the test")]
-
 use gateway_pipeline_tests::certificates::{TestCa, config_map, secret};
 use gateway_pipeline_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_pipeline_tests::translated::{TranslatedManifests, translated};

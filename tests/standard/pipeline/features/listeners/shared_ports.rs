@@ -1,11 +1,5 @@
 //! What one listener, or a tenant's policy on it, can change for the other listeners of its port and for the Gateway's owner.
 
-#![expect(
-    clippy::indexing_slicing,
-    clippy::unwrap_used,
-    reason = "unexpected output fails the test"
-)]
-
 use gateway_pipeline_tests::samples::shared_ports::{HTTPS, manifests};
 use gateway_pipeline_tests::translated::{TranslatedManifests, translated};
 use serde_json::{Value, json};

@@ -1,7 +1,5 @@
 //! Header, buffer and compression settings: what is refused, and what depends on `behavior` and Envoy's version.
 
-#![expect(clippy::indexing_slicing, reason = "unexpected output fails the test")]
-
 use gateway_pipeline_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_pipeline_tests::translated::{TranslatedManifests, translated};
 

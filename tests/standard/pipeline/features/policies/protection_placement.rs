@@ -1,7 +1,5 @@
 //! Protections on targets that can't enforce them. `make protections` tries all combinations with real clients.
 
-#![expect(clippy::indexing_slicing, reason = "unexpected output fails the test")]
-
 use gateway_pipeline_tests::certificates::{TestCa, secret};
 use gateway_pipeline_tests::checkout::{TO_CART, checkout, gateway_policy, route_policy};
 use gateway_pipeline_tests::manifests::{GATEWAY, service};

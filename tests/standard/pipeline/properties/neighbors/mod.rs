@@ -1,6 +1,5 @@
 //! Neighbors don't change each other: a Route for another host, or another backendRef, leaves the behavior of the
 //! existing ones as it was.
-#![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
 
 mod manifests;
 

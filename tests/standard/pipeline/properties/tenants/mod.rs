@@ -1,11 +1,6 @@
 //! Whatever a team creates, changes or deletes, valid or not, every other team's hosts behave as before.
 //!
 //! `FIRST_SEED` and `TENANT_SEEDS` choose the stories. `make tenants` runs 20,000.
-#![expect(
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    reason = "a test that can't go on has failed"
-)]
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
@@ -40,7 +40,7 @@ def load(pem: str, key_pem: str) -> Identity:
 
 
 def _in_days(days: int) -> datetime:
-    return datetime.now(timezone.utc) + timedelta(days)
+    return datetime.now(UTC) + timedelta(days)
 
 
 def issue(

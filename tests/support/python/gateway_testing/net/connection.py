@@ -10,7 +10,7 @@ from gateway_testing.net.message import Message
 from gateway_testing.net.stream import Stream
 
 # What a broken connection or a timeout raises.
-BROKEN = (OSError, EOFError, asyncio.TimeoutError)
+BROKEN = (OSError, EOFError)
 
 
 @dataclass(frozen=True)

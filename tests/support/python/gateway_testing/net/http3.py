@@ -24,7 +24,7 @@ logging.getLogger("quic").setLevel(logging.CRITICAL)
 class _Peer(QuicConnectionProtocol):
     """Calls `received` with each complete message, or with None if the stream or the connection fails."""
 
-    def __init__(self, quic: QuicConnection, received: Callable[["_Peer", int, Message | None], None]) -> None:
+    def __init__(self, quic: QuicConnection, received: Callable[[_Peer, int, Message | None], None]) -> None:
         super().__init__(quic)
         self._h3 = H3Connection(quic)
         self._received = received

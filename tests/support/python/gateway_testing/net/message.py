@@ -11,7 +11,7 @@ class Message:
     """A request or a response. The start line of HTTP/1 is stored as pseudo-headers."""
 
     headers: Headers = field(default_factory=list)
-    # Python 3.11 calls `repr` on the result of `asyncio.run`, which is slow for a large body.
+    # Its `repr` would be slow and long for a large body.
     body: bytes = field(default=b"", repr=False)
     trailers: Headers = field(default_factory=list)
     version: str = "1.1"

@@ -51,7 +51,7 @@ class Case:
         """Whether each feature has its own listener."""
         return self.layout in (Layout.HTTP_PORT, Layout.HTTPS_PORT)
 
-    def reordered(self) -> "Case":
+    def reordered(self) -> Case:
         """The same case in the other order."""
         return replace(self, second_order=not self.second_order)
 
