@@ -1,10 +1,6 @@
 //! Compares a checked-in file with what a test made. With `BLESS=1`, it writes the file instead.
 //!
 //! The crate has no dependencies, so that the generators of the lowest crates build nothing more for it.
-#![cfg_attr(
-    not(test),
-    expect(clippy::panic, reason = "a file that can't be read or written fails the test")
-)]
 
 use std::fs;
 use std::path::Path;

@@ -1,10 +1,5 @@
 //! A headless Chromium, controlled through the DevTools protocol over a pipe.
 
-#![cfg_attr(
-    not(test),
-    expect(clippy::indexing_slicing, reason = "what a JSON document doesn't have is null")
-)]
-
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};

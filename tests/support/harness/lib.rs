@@ -1,12 +1,4 @@
 //! What the tests share: a whole agent in one process, a real xDS client, the real Envoy, and something behind it.
-#![cfg_attr(
-    not(test),
-    expect(
-        clippy::expect_used,
-        clippy::panic,
-        reason = "a harness that can't go on has nothing better to do than to fail the test, with words"
-    )
-)]
 
 pub mod agent;
 pub mod backend;

@@ -200,6 +200,7 @@ pub mod envoy_gateway_remote_infrastructure_provider_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
@@ -405,6 +406,7 @@ pub mod envoy_gateway_remote_infrastructure_provider_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with EnvoyGatewayRemoteInfrastructureProviderServer.
