@@ -187,6 +187,17 @@ async fn quarantine_survives_an_agent_restart() {
         .send_until(port, |response| response.status == 418, || host.log())
         .await;
 
+    // Until the agent has saved the ACK, the next agent takes the patch for a new one, which wins against an edited Route.
+    wait::until("the saved patch", async || {
+        let saved = std::fs::read_to_string(host.state().join("accepted-patches.json")).unwrap_or_default();
+        if saved.contains("by-hand.example.com") {
+            Ok(())
+        } else {
+            Err(saved)
+        }
+    })
+    .await;
+
     // The agent also finds a rejected object that was written while it was down.
     host.kill_agent();
     host.write("routes.yaml", &[&routes("c")]);
