@@ -217,7 +217,8 @@ fn request(traced: &Asked, uses_http2: bool, mark: &str) -> Result<Request<Full<
     };
     let body = if traced.is_grpc() { EMPTY_MESSAGE } else { &[] };
     for (name, value) in &traced.headers {
-        request = request.header(name, value);
+        // Only as bytes may a value have characters beyond ASCII.
+        request = request.header(name, value.as_bytes());
     }
     if !traced.headers.iter().any(|(name, _)| name == USER_AGENT.as_str()) {
         request = request.header(USER_AGENT, mark);

@@ -117,7 +117,7 @@ pub(super) fn bearer_header(token: &str) -> Result<HeaderValue, Failure> {
     let mut header = HeaderValue::from_str(&format!("Bearer {token}")).map_err(|_| {
         Failure::new(
             Exit::BadInput,
-            "the token can't be sent: it has a line break or a control character",
+            "the token can't be sent: it has a line break, a control character or a character beyond ASCII",
         )
     })?;
     header.set_sensitive(true);

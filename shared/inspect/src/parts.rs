@@ -289,7 +289,7 @@ mod tests {
 
     #[test]
     fn secret_summary_has_the_certificate_and_no_private_key() {
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let params = CertificateParams::new(vec!["shop.example.com".to_owned()]).unwrap();
         let certificate = params.self_signed(&key).unwrap();
         let inline = |text: String| {

@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn validity_returns_the_expiry_of_a_pem_certificate() {
-        let key = rcgen::KeyPair::generate().unwrap();
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let mut params = rcgen::CertificateParams::new(vec!["envoy-gateway".to_owned()]).unwrap();
         params.not_after = rcgen::date_time_ymd(2031, 11, 8);
         let pem = params.self_signed(&key).unwrap().pem();

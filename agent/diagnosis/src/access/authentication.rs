@@ -287,7 +287,11 @@ mod tests {
         for (kind, value) in parts {
             params.distinguished_name.push(kind.clone(), *value);
         }
-        params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().clone()
+        params
+            .self_signed(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
+            .unwrap()
+            .der()
+            .clone()
     }
 
     #[test]

@@ -171,7 +171,7 @@ fn generate_ca(now: SystemTime) -> anyhow::Result<GeneratedCa> {
         KeyUsagePurpose::KeyEncipherment,
         KeyUsagePurpose::KeyCertSign,
     ];
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let certificate = params.self_signed(&key)?.pem();
     Ok(GeneratedCa {
         certificate,
@@ -195,7 +195,7 @@ fn issue_certificate(
         KeyUsagePurpose::KeyEncipherment,
         KeyUsagePurpose::DataEncipherment,
     ];
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let certificate = params.signed_by(&key, issuer)?.pem();
     Ok(CertificatePair {
         certificate,

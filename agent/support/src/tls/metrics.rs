@@ -84,7 +84,10 @@ mod tests {
     fn until(year: i32) -> String {
         let mut params = rcgen::CertificateParams::default();
         params.not_after = rcgen::date_time_ymd(year, 1, 1);
-        params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().pem()
+        params
+            .self_signed(&rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
+            .unwrap()
+            .pem()
     }
 
     #[test]
@@ -92,7 +95,10 @@ mod tests {
         let mut params = rcgen::CertificateParams::default();
         params.not_before = rcgen::date_time_ymd(2029, 12, 27);
         params.not_after = rcgen::date_time_ymd(2030, 1, 1);
-        let five_days = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().pem();
+        let five_days = params
+            .self_signed(&rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
+            .unwrap()
+            .pem();
 
         let metrics = Metrics::default();
         metrics.with_registry(CertificateMetrics::new).loaded(Some(&TlsFiles {

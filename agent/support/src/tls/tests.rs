@@ -40,6 +40,15 @@ fn generated_at(time: SystemTime) -> GeneratedCertificates {
     GeneratedCertificates::generate(&place, time).unwrap()
 }
 
+#[test]
+fn generated_keys_use_the_curve_p256() {
+    let generated = fresh();
+    for pair in [generated.server, generated.proxy, generated.rate_limit] {
+        let key = rcgen::KeyPair::from_pem(&pair.key).unwrap();
+        assert!(key.is_compatible(&rcgen::PKCS_ECDSA_P256_SHA256));
+    }
+}
+
 fn write(directory: &Path, pair: &CertificatePair, authorities: &str) {
     std::fs::write(directory.join("tls.crt"), &pair.certificate).unwrap();
     std::fs::write(directory.join("tls.key"), &pair.key).unwrap();

@@ -413,7 +413,7 @@ async fn exchange(stream: Box<dyn ByteStream>, request: &TestRequest, certificat
         .header(HOST, &request.host)
         .header(USER_AGENT, "kubectl-gateway");
     for (name, value) in &request.headers {
-        message = message.header(name, value);
+        message = message.header(name, value.as_bytes());
     }
     let message = message
         .body(Full::default())

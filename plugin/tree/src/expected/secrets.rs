@@ -165,7 +165,7 @@ fn placeholder_certificate(names: &[String]) -> CertifiedKey {
 }
 
 fn generate_certificate(names: &[String]) -> Result<CertifiedKey, rcgen::Error> {
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     // With a name that isn't ASCII, it has no hostnames, like a certificate whose names are unknown.
     let mut parameters = CertificateParams::new(names).unwrap_or_default();
     // A listener's certificate needs some name. This one is no hostname.

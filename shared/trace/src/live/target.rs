@@ -244,7 +244,7 @@ fn check_header(request: &Request, name: &str, value: &str) -> Result<(), String
         return Err(format!("{name:?} is not a valid name for an additional header"));
     }
 
-    if HeaderValue::from_str(value).is_err() {
+    if HeaderValue::from_bytes(value.as_bytes()).is_err() {
         return Err(format!("the header {name} has a character that can't be sent"));
     }
     if value.trim() != value {
@@ -274,7 +274,7 @@ mod tests {
             let headers: Vec<String> = headers.iter().map(|&header| header.to_owned()).collect();
             check_sendable(&Request::parse(method, "h", &headers, None).unwrap())
         };
-        assert_eq!(ask("DELETE", &["X-A: 1"]), Ok(()));
+        assert_eq!(ask("DELETE", &["X-A: 1", "X-User: Jürgen"]), Ok(()));
         for (method, headers) in [
             ("CONNECT", &[][..]),
             ("POST", &["Content-Length: 5"]),

@@ -380,7 +380,10 @@ mod tests {
     #[test]
     fn ca_bundle_with_one_unparsable_certificate_is_rejected() {
         let params = rcgen::CertificateParams::new(vec!["ca.example.com".to_owned()]).unwrap();
-        let good = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().pem();
+        let good = params
+            .self_signed(&rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
+            .unwrap()
+            .pem();
         let broken = "-----BEGIN CERTIFICATE-----\nAQID\n-----END CERTIFICATE-----\n";
         assert_eq!(check(&format!("# ours\n{good}{good}")), Ok(()));
         assert!(check("host").unwrap_err().contains("no PEM certificate"));

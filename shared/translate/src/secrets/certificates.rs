@@ -341,13 +341,13 @@ pub(crate) mod tests {
 
     /// A Secret with a certificate for `names`, valid from 2020 to 2030.
     pub(crate) fn secret(name: &str, names: &[&str]) -> Secret {
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         secret_with(name, &chain(names, &key), &key.serialize_pem())
     }
 
     /// A self-signed certificate for `name`, in PEM.
     pub(crate) fn pem(name: &str) -> String {
-        chain(&[name], &KeyPair::generate().unwrap())
+        chain(&[name], &KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
     }
 
     fn chain(names: &[&str], key: &KeyPair) -> String {
@@ -427,8 +427,8 @@ pub(crate) mod tests {
 
     #[test]
     fn the_key_of_another_certificate_is_refused() {
-        let one = KeyPair::generate().unwrap();
-        let two = KeyPair::generate().unwrap();
+        let one = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
+        let two = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let secret = secret_with("tls", &chain(&["a.example.com"], &one), &two.serialize_pem());
         let refused = serving(&secret, "infra/tls", None).unwrap_err();
         assert_eq!(
@@ -439,7 +439,7 @@ pub(crate) mod tests {
 
     #[test]
     fn chain_with_one_unparsable_certificate_is_rejected() {
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let broken = "-----BEGIN CERTIFICATE-----\nAQID\n-----END CERTIFICATE-----\n";
         let secret = secret_with(
             "tls",

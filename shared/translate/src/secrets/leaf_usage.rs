@@ -56,7 +56,9 @@ mod tests {
     fn check(has_staple: bool, edit: impl Fn(&mut CertificateParams)) -> Result<(), String> {
         let mut params = CertificateParams::new(["a.example.com".to_owned()]).unwrap();
         edit(&mut params);
-        let issued = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
+        let issued = params
+            .self_signed(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
+            .unwrap();
         let (_, leaf) = X509Certificate::from_der(issued.der()).unwrap();
         check_for_signing(&leaf).and_then(|()| check_for_listener(&leaf, has_staple))
     }

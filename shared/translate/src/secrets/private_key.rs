@@ -259,7 +259,9 @@ mod tests {
 
     #[test]
     fn ec_key_whose_scalar_does_not_yield_its_point_is_damaged() {
-        let mut der = rcgen::KeyPair::generate().unwrap().serialize_der();
+        let mut der = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+            .unwrap()
+            .serialize_der();
         assert_eq!(check_values(&Pem::new("PRIVATE KEY", der.clone())), Ok(()));
         // The scalar ends before the 70 bytes of the point and its headers.
         let last_of_scalar = der.len() - 71;

@@ -59,6 +59,14 @@ async fn live_grpc_call_is_valid_and_shows_its_status() {
 }
 
 #[tokio::test]
+async fn live_request_with_a_header_value_beyond_ascii_is_sent() {
+    let server = Server::start(Behavior::always(Reply::Success)).await;
+    let fixture = TraceFixture::start(HTTP, &[&route("HTTPRoute", &[TO_APP]), &app(&[server.port])]);
+    let arguments = ["http://shop.test:PORT/", "--live", "-H", "X-User: Jürgen"];
+    fixture.expect_trace(&arguments, Success, &["✓ 200"]).await;
+}
+
+#[tokio::test]
 async fn live_websocket_handshake_succeeds_with_101() {
     let mut server = Server::start(Behavior::always(Reply::Success)).await;
     let fixture = TraceFixture::start(HTTP, &[&route("HTTPRoute", &[TO_APP]), &app(&[server.port])]);

@@ -32,6 +32,8 @@ struct ServerState {
     throttles: bool,
     /// The `Authorization` of the last request to the API server.
     authorization: String,
+    /// The user and the groups that it impersonated.
+    impersonated: Vec<String>,
     user_agents: Vec<String>,
 }
 
@@ -82,6 +84,15 @@ async fn respond(State(state): State<Arc<Mutex<ServerState>>>, uri: Uri, headers
         }
         _ => {
             state.authorization = header("authorization");
+            state.impersonated.clear();
+            for value in ["impersonate-user", "impersonate-group"]
+                .iter()
+                .flat_map(|name| headers.get_all(*name))
+            {
+                state
+                    .impersonated
+                    .push(String::from_utf8_lossy(value.as_bytes()).into_owned());
+            }
             (
                 StatusCode::NOT_FOUND,
                 json!({"kind": "Status", "apiVersion": "v1", "reason": "NotFound", "code": 404}),
@@ -94,7 +105,7 @@ async fn respond(State(state): State<Arc<Mutex<ServerState>>>, uri: Uri, headers
 impl MockServer {
     /// Serves with a self-signed certificate.
     fn start(is_ca: IsCa) -> Self {
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
         params.is_ca = is_ca;
         let certificate = params.self_signed(&key).unwrap();
@@ -230,6 +241,18 @@ fn failed_oidc_refresh_names_its_cause_and_loses_no_token() {
     }
 }
 
+#[test]
+fn impersonated_names_beyond_ascii_are_sent_as_kubectl_sends_them() {
+    let server = MockServer::start(IsCa::NoCa);
+    server.set_user(&json!({"token": "t", "as": "jürgen", "as-groups": ["süd", "ops"]}));
+    let take_impersonated = || std::mem::take(&mut server.state.lock().unwrap().impersonated);
+
+    server.kubectl("get --raw /version");
+    assert_eq!(take_impersonated(), ["jürgen", "süd", "ops"]);
+    let (_, stderr) = server.plugin();
+    assert_eq!(take_impersonated(), ["jürgen", "süd", "ops"], "{stderr}");
+}
+
 /// `make kubeconfigs` runs more seeds.
 #[test]
 fn generated_kubeconfigs_give_the_server_namespace_and_credentials_that_kubectl_uses() {
@@ -298,7 +321,12 @@ n++odrnGZf1b3DAKBggqhkjOPQQDAgNHADBEAiB5kvb1MPZyILSv5OPRZirXOEmg
     let folder = tempfile::tempdir().unwrap();
     let put = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
     put("tls.crt", VERSION_1);
-    put("tls.key", &KeyPair::generate().unwrap().serialize_pem());
+    put(
+        "tls.key",
+        &KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+            .unwrap()
+            .serialize_pem(),
+    );
     put(
         "config",
         "{current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}], \

@@ -137,7 +137,7 @@ fn missing_or_cross_namespace_client_certificate_of_an_envoy_proxy_fails_closed(
 
 #[test]
 fn ocsp_staple_of_a_listener_certificate_is_in_its_sds_secret() {
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let mut params = CertificateParams::new(vec!["shop.example.com".to_owned()]).unwrap();
     params.serial_number = Some(SerialNumber::from_slice(&[7]));
     let pair = CertAndKey {
