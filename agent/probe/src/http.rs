@@ -1,6 +1,7 @@
 //! Sends one HTTP request, gRPC call or WebSocket handshake, and keeps only a summary of the response.
 
 use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use gateway_tls_client::ByteStream;
@@ -12,13 +13,14 @@ use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::{http1, http2};
 use hyper::header::{
-    CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, HeaderMap, HeaderName, LOCATION,
-    SET_COOKIE, TRANSFER_ENCODING, USER_AGENT,
+    CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, HeaderMap, HeaderName, LOCATION, SET_COOKIE,
+    TRANSFER_ENCODING, USER_AGENT,
 };
 use hyper::{Request, StatusCode};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::{Instant, timeout, timeout_at};
+use tokio_util::io::InspectReader;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::client::failure;
@@ -26,6 +28,9 @@ use crate::links::{self, MAX_PAGE_BYTES, UPGRADE_DIRECTIVE};
 
 /// How long to keep reading the response body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Envoy rejects a response whose headers are larger.
+const MAX_HEADER_BYTES: usize = 80 * 1024;
 
 /// An uncompressed gRPC message of length 0, which protobuf decodes as any message type.
 const EMPTY_MESSAGE: &[u8] = &[0; 5];
@@ -68,6 +73,7 @@ pub async fn exchange(
 ) -> Result<Option<(Response, ResponseDetails)>, Reply> {
     let uses_http2 = framing == Framing::Http2;
     let request = request(traced, uses_http2, mark)?;
+    let (stream, received) = recording_start(stream);
     let started = Instant::now();
     let Ok(sent) = timeout_at(deadline, send(stream, request, framing)).await else {
         return Ok(None);
@@ -84,6 +90,7 @@ pub async fn exchange(
     };
 
     let mut details = details(head.headers(), uses_http2);
+    details.header_fault = header_fault(head.headers(), &received.lock().unwrap_or_else(PoisonError::into_inner));
     if head.status() == StatusCode::SWITCHING_PROTOCOLS {
         // The handshake has succeeded, however the connection ends.
         let _ = timeout(BODY_TIMEOUT, close(head, traced.is_websocket())).await;
@@ -128,14 +135,43 @@ fn details(headers: &HeaderMap, uses_http2: bool) -> ResponseDetails {
         content_type: content_type.and_then(|text| Some(text.split(';').next()?.trim().to_ascii_lowercase())),
         has_several_locations: locations.len() > 1,
         cookies: values(headers, &SET_COOKIE).collect(),
-        header_fault: header_fault(headers),
+        header_fault: None,
         links: Vec::new(),
     }
 }
 
-/// What Envoy rejects in the `headers` of a response, although other clients accept it.
-fn header_fault(headers: &HeaderMap) -> Option<&'static str> {
-    const MAX_BYTES: usize = 80 * 1024;
+/// `stream`, and the first bytes that are read from it.
+fn recording_start(stream: Box<dyn ByteStream>) -> (Box<dyn ByteStream>, Arc<Mutex<Vec<u8>>>) {
+    let received = Arc::new(Mutex::new(Vec::new()));
+    let shared = Arc::clone(&received);
+    let stream = InspectReader::new(stream, move |bytes: &[u8]| {
+        let mut start = shared.lock().unwrap_or_else(PoisonError::into_inner);
+        if start.len() < MAX_HEADER_BYTES {
+            start.extend_from_slice(bytes);
+        }
+    });
+    (Box::new(stream), received)
+}
+
+/// Whether the final response in the `received` bytes of HTTP/1 has a Content-Length. hyper removes that header from a
+/// response with a Transfer-Encoding.
+fn has_content_length(received: &[u8]) -> bool {
+    let mut is_final = false;
+    for line in String::from_utf8_lossy(received).to_ascii_lowercase().lines() {
+        if !is_final {
+            let is_interim = line.split(' ').nth(1).is_some_and(|status| status.starts_with('1'));
+            is_final = line.starts_with("http/") && !is_interim;
+        } else if line.is_empty() {
+            return false;
+        } else if line.starts_with("content-length:") {
+            return true;
+        }
+    }
+    false
+}
+
+/// What Envoy rejects in the `headers` of a response, although other clients accept it. The response began with `received`.
+fn header_fault(headers: &HeaderMap, received: &[u8]) -> Option<&'static str> {
     let encodings: Vec<String> = values(headers, &TRANSFER_ENCODING).collect();
     let bytes: usize = headers
         .iter()
@@ -144,8 +180,8 @@ fn header_fault(headers: &HeaderMap) -> Option<&'static str> {
     match encodings.as_slice() {
         [_, _, ..] => Some("has Transfer-Encoding more than once"),
         [only] if !only.eq_ignore_ascii_case("chunked") => Some("has a Transfer-Encoding other than `chunked`"),
-        [_] if headers.contains_key(CONTENT_LENGTH) => Some("has both Transfer-Encoding and Content-Length"),
-        _ if bytes > MAX_BYTES => Some("has more than 80 KiB of headers"),
+        [_] if has_content_length(received) => Some("has both Transfer-Encoding and Content-Length"),
+        _ if bytes > MAX_HEADER_BYTES => Some("has more than 80 KiB of headers"),
         _ => None,
     }
 }
@@ -240,4 +276,48 @@ async fn close(answer: hyper::Response<Incoming>, is_websocket: bool) -> std::io
         tokio::io::copy(&mut stream, &mut tokio::io::sink()).await?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncReadExt as _;
+
+    use super::*;
+
+    async fn header_fault_of(response: String) -> Option<&'static str> {
+        let (ours, mut server) = tokio::io::duplex(1 << 20);
+        let _serving = AbortOnDropHandle::new(tokio::spawn(async move {
+            server.read_u8().await.unwrap();
+            server.write_all(response.as_bytes()).await.unwrap();
+            std::future::pending::<()>().await;
+        }));
+        let asked = Asked::parse("GET", "http://shop.test/", &[], None).unwrap();
+        let deadline = Instant::now() + Duration::from_secs(30);
+        let exchanged = exchange(Box::new(ours), &asked, Framing::Http1, "test", deadline).await;
+        let (_, details) = exchanged.unwrap().unwrap();
+        details.header_fault
+    }
+
+    #[tokio::test]
+    async fn headers_that_envoy_rejects_are_a_fault_only_in_the_head_of_the_final_response() {
+        const BOTH: Option<&str> = Some("has both Transfer-Encoding and Content-Length");
+        let hints = "HTTP/1.1 103 Early Hints\r\nContent-Length: 0\r\n\r\n";
+        let large = format!("X-Large: {}\r\n", "a".repeat(MAX_HEADER_BYTES));
+        for (interim, header, fault) in [
+            ("", "", None),
+            (hints, "", None),
+            ("", "Content-Length: 5\r\n", BOTH),
+            (hints, "content-length: 5\r\n", BOTH),
+            (
+                "",
+                "Transfer-Encoding: chunked\r\n",
+                Some("has Transfer-Encoding more than once"),
+            ),
+            ("", &large, Some("has more than 80 KiB of headers")),
+        ] {
+            let body = "11\r\nContent-Length: 5\r\n0\r\n\r\n";
+            let response = format!("{interim}HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n{header}\r\n{body}");
+            assert_eq!(header_fault_of(response).await, fault, "{interim}{header:.40}");
+        }
+    }
 }
