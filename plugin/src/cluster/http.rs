@@ -3,7 +3,7 @@
 use gateway_ir::values::http_proxy::HttpProxies;
 use gateway_plugin_input::exit::{Exit, Failure};
 use hyper::Uri;
-use hyper::header::{HeaderName, HeaderValue, InvalidHeaderValue, USER_AGENT};
+use hyper::header::{HeaderValue, USER_AGENT};
 use hyper::http::uri::{InvalidUri, PathAndQuery};
 use hyper_util::client::legacy;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -12,6 +12,8 @@ use hyper_util::rt::TokioExecutor;
 use kube::client::{Body, ConfigExt as _};
 use kube::{Client, Config};
 use tower::{BoxError, ServiceBuilder};
+
+use super::impersonation;
 
 /// The `User-Agent` of the plugin. The API server uses the part before the slash as the default field manager.
 pub const PLUGIN_USER_AGENT: &str = concat!("kubectl-gateway/", env!("CARGO_PKG_VERSION"));
@@ -72,7 +74,7 @@ pub(super) fn parse_proxy(text: &str) -> Result<Uri, InvalidUri> {
 
 /// The client for `config`. kube's own can't log in at a SOCKS proxy.
 pub(super) fn http_client(mut config: Config) -> Result<Client, kube::Error> {
-    move_impersonation_to_headers(&mut config).map_err(|error| kube::Error::HttpError(error.into()))?;
+    impersonation::move_to_headers(&mut config).map_err(kube::Error::HttpError)?;
     let Some((proxy, user, password)) = config.proxy_url.as_ref().and_then(socks_login) else {
         return Client::try_from(config);
     };
@@ -89,23 +91,6 @@ pub(super) fn http_client(mut config: Config) -> Result<Client, kube::Error> {
         .map_err(BoxError::from)
         .service(http);
     Ok(Client::new(service, config.default_namespace))
-}
-
-/// kube refuses to impersonate a user or group whose name isn't ASCII. kubectl sends its bytes.
-fn move_impersonation_to_headers(config: &mut Config) -> Result<(), InvalidHeaderValue> {
-    for (header, names) in [
-        ("impersonate-user", Vec::from_iter(config.auth_info.impersonate.take())),
-        (
-            "impersonate-group",
-            config.auth_info.impersonate_groups.take().unwrap_or_default(),
-        ),
-    ] {
-        for name in names {
-            let value = HeaderValue::from_bytes(name.as_bytes())?;
-            config.headers.push((HeaderName::from_static(header), value));
-        }
-    }
-    Ok(())
 }
 
 /// The URL, the user and the password of `proxy`, if it is a SOCKS proxy with a login.

@@ -5,6 +5,7 @@ mod document;
 mod errors;
 mod exec_plugin;
 mod http;
+mod impersonation;
 mod kubeconfig;
 mod kuberc;
 mod merged;

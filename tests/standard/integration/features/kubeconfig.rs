@@ -32,7 +32,7 @@ struct ServerState {
     throttles: bool,
     /// The `Authorization` of the last request to the API server.
     authorization: String,
-    /// The user and the groups that it impersonated.
+    /// Its impersonation headers, without their prefix.
     impersonated: Vec<String>,
     user_agents: Vec<String>,
 }
@@ -85,14 +85,13 @@ async fn respond(State(state): State<Arc<Mutex<ServerState>>>, uri: Uri, headers
         _ => {
             state.authorization = header("authorization");
             state.impersonated.clear();
-            for value in ["impersonate-user", "impersonate-group"]
-                .iter()
-                .flat_map(|name| headers.get_all(*name))
-            {
-                state
-                    .impersonated
-                    .push(String::from_utf8_lossy(value.as_bytes()).into_owned());
+            for (name, value) in &headers {
+                if let Some(setting) = name.as_str().strip_prefix("impersonate-") {
+                    let value = String::from_utf8_lossy(value.as_bytes());
+                    state.impersonated.push(format!("{setting}: {value}"));
+                }
             }
+            state.impersonated.sort();
             (
                 StatusCode::NOT_FOUND,
                 json!({"kind": "Status", "apiVersion": "v1", "reason": "NotFound", "code": 404}),
@@ -244,13 +243,20 @@ fn failed_oidc_refresh_names_its_cause_and_loses_no_token() {
 #[test]
 fn impersonated_names_beyond_ascii_are_sent_as_kubectl_sends_them() {
     let server = MockServer::start(IsCa::NoCa);
-    server.set_user(&json!({"token": "t", "as": "jürgen", "as-groups": ["süd", "ops"]}));
+    server.set_user(&json!({"token": "t", "as": "jürgen", "as-uid": "ü1", "as-groups": ["süd", "ops"], "as-user-extra": {"example.com/reason": ["Störung"]}}));
+    let expected = [
+        "extra-example.com%2freason: Störung",
+        "group: ops",
+        "group: süd",
+        "uid: ü1",
+        "user: jürgen",
+    ];
     let take_impersonated = || std::mem::take(&mut server.state.lock().unwrap().impersonated);
 
     server.kubectl("get --raw /version");
-    assert_eq!(take_impersonated(), ["jürgen", "süd", "ops"]);
+    assert_eq!(take_impersonated(), expected);
     let (_, stderr) = server.plugin();
-    assert_eq!(take_impersonated(), ["jürgen", "süd", "ops"], "{stderr}");
+    assert_eq!(take_impersonated(), expected, "{stderr}");
 }
 
 /// `make kubeconfigs` runs more seeds.
