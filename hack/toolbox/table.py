@@ -4,7 +4,7 @@ from .conda import Conda
 from .sources import Crate, DebianFile, EnvoyWheel, GoController, GoFolder, GoModule
 from .tool import Tool
 
-INSTALL_GO = "brew install go"
+INSTALL_GO = "the installer of Go 1.27 or newer, from https://go.dev/dl/"
 # conda-forge has only an older Prometheus, without promtool.
 DEBIAN_PROMETHEUS = DebianFile(
     "prometheus=2.42.0+ds-5+deb12u1", "81d59a24fce84f7fbe97a45a4f2914b6a5881b5cd1db2a6a0e129e515e1a5f55"

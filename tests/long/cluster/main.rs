@@ -3,8 +3,6 @@
 //! `make test-cluster` starts a cluster, loads the images and runs these tests in it with cargo-nextest. Without that
 //! cluster, all of them are ignored.
 
-#![expect(clippy::indexing_slicing, reason = "a field that isn't there fails the test")]
-
 mod access;
 mod admission;
 mod backend_pods;
