@@ -46,6 +46,8 @@ def make_layer(files: Mapping[str, str | Path]) -> bytes:
             add(target, data, 0o755 if data[:4] == b"\x7fELF" or os.access(source, os.X_OK) else 0o644)
             needs = libraries(source)
             if needs:
+                # Without it, the loader misses libraries outside its default directories, such as those of a newer GCC.
+                needs += [str(p) for p in Path("/etc").glob("ld.so.cache")]
                 needs += [
                     str(p)
                     for pattern in ("libnss_files.so.2", "libnss_dns.so.2", "libresolv.so.2")
