@@ -25,6 +25,9 @@ def write_certificates() -> None:
         "3650",
         "-subj",
         "/CN=gateway-test-ca",
+        # Python trusts no CA without it.
+        "-addext",
+        "keyUsage=critical,keyCertSign",
         "-keyout",
         "ca.key",
         "-out",
