@@ -153,7 +153,9 @@ pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>)
             CONTROL_PLANE,
         ])
         .await?;
-    cluster.delete_namespace(namespace).await
+    // Its policy may outlast its Secret, which would stop the upgrade of the next test.
+    kubectl.run(&["delete", "namespace", namespace, "--timeout=3m"]).await?;
+    Ok(())
 }
 
 /// Ends requests without the key; at no moment may one of them have passed.
