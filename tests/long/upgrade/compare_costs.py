@@ -21,6 +21,8 @@ from upgrade.commands import ensure, run
 
 BACKEND_PORT = 20079
 ROUNDS = 15
+# Envoy's time for one change varies by a fifth, so the median of 15 ratios can be off by a tenth.
+CHANGE_ROUNDS = 75
 REQUESTS_PER_ROUND = 4000
 CONNECTIONS = 4
 # Long enough that the agent doesn't take the edits for a burst.
@@ -109,7 +111,8 @@ async def compare(released: Build, candidate: Build) -> bool:
     is_within_limit = True
     print("| | Released | Candidate | Ratio |\n|---|--:|--:|--:|")
     for name, measure in MEASUREMENTS.items():
-        pairs = [(await measure(released), await measure(candidate)) for _ in range(ROUNDS)]
+        rounds = CHANGE_ROUNDS if measure is Build.change_ms else ROUNDS
+        pairs = [(await measure(released), await measure(candidate)) for _ in range(rounds)]
         before = statistics.median(pair[0] for pair in pairs)
         after = statistics.median(pair[1] for pair in pairs)
         ratio = statistics.median(pair[1] / pair[0] for pair in pairs)
