@@ -73,7 +73,12 @@ pub async fn exchange(
 ) -> Result<Option<(Response, ResponseDetails)>, Reply> {
     let uses_http2 = framing == Framing::Http2;
     let request = request(traced, uses_http2, mark)?;
-    let (stream, received) = recording_start(stream);
+    let received = Arc::default();
+    let stream = if uses_http2 {
+        stream
+    } else {
+        recording_start(stream, Arc::clone(&received))
+    };
     let started = Instant::now();
     let Ok(sent) = timeout_at(deadline, send(stream, request, framing)).await else {
         return Ok(None);
@@ -89,8 +94,11 @@ pub async fn exchange(
         ..Response::default()
     };
 
-    let mut details = details(head.headers(), uses_http2);
-    details.header_fault = header_fault(head.headers(), &received.lock().unwrap_or_else(PoisonError::into_inner));
+    let mut details = details(
+        head.headers(),
+        &received.lock().unwrap_or_else(PoisonError::into_inner),
+        uses_http2,
+    );
     if head.status() == StatusCode::SWITCHING_PROTOCOLS {
         // The handshake has succeeded, however the connection ends.
         let _ = timeout(BODY_TIMEOUT, close(head, traced.is_websocket())).await;
@@ -114,7 +122,7 @@ pub async fn exchange(
     Ok(Some((response, details)))
 }
 
-fn details(headers: &HeaderMap, uses_http2: bool) -> ResponseDetails {
+fn details(headers: &HeaderMap, received: &[u8], uses_http2: bool) -> ResponseDetails {
     let mut cors_headers = Vec::new();
     for (name, value) in headers {
         if name.as_str().starts_with("access-control-allow-") {
@@ -135,22 +143,19 @@ fn details(headers: &HeaderMap, uses_http2: bool) -> ResponseDetails {
         content_type: content_type.and_then(|text| Some(text.split(';').next()?.trim().to_ascii_lowercase())),
         has_several_locations: locations.len() > 1,
         cookies: values(headers, &SET_COOKIE).collect(),
-        header_fault: None,
+        header_fault: header_fault(headers, received),
         links: Vec::new(),
     }
 }
 
-/// `stream`, and the first bytes that are read from it.
-fn recording_start(stream: Box<dyn ByteStream>) -> (Box<dyn ByteStream>, Arc<Mutex<Vec<u8>>>) {
-    let received = Arc::new(Mutex::new(Vec::new()));
-    let shared = Arc::clone(&received);
-    let stream = InspectReader::new(stream, move |bytes: &[u8]| {
-        let mut start = shared.lock().unwrap_or_else(PoisonError::into_inner);
+/// `stream`, which stores the first bytes that are read from it in `received`.
+fn recording_start(stream: Box<dyn ByteStream>, received: Arc<Mutex<Vec<u8>>>) -> Box<dyn ByteStream> {
+    Box::new(InspectReader::new(stream, move |bytes: &[u8]| {
+        let mut start = received.lock().unwrap_or_else(PoisonError::into_inner);
         if start.len() < MAX_HEADER_BYTES {
             start.extend_from_slice(bytes);
         }
-    });
-    (Box::new(stream), received)
+    }))
 }
 
 /// Whether the final response in the `received` bytes of HTTP/1 has a Content-Length. hyper removes that header from a

@@ -143,14 +143,29 @@ async fn rule_that_lost_the_match_is_tried_first_and_is_the_cause_if_its_backend
     }
 }
 
-#[tokio::test]
-async fn response_that_only_envoy_rejects_gets_its_invalid_header_named() {
-    let response = b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n";
-    let server = Server::start(Behavior::Raw(response)).await;
-    let texts = ["✗ 502", "has Transfer-Encoding more than once"];
+/// Expects that Envoy rejects a chunked response with this further `header`, and that `trace` names the `fault`.
+async fn expect_invalid_response(header: &str, fault: &str) {
+    let response = format!("HTTP/1.1 200 OK\r\n{header}\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n");
+    let server = Server::start(Behavior::Raw(response.leak().as_bytes())).await;
     fixture(&server, "")
-        .expect_trace(&[URL, "--live"], Problem, &texts)
+        .expect_trace(&[URL, "--live"], Problem, &["✗ 502", fault])
         .await;
+}
+
+#[tokio::test]
+async fn response_with_two_transfer_encodings_gets_that_header_named() {
+    expect_invalid_response("transfer-encoding: chunked", "has Transfer-Encoding more than once").await;
+}
+
+#[tokio::test]
+async fn chunked_response_with_a_content_length_gets_both_headers_named() {
+    expect_invalid_response("content-length: 0", "has both Transfer-Encoding and Content-Length").await;
+}
+
+#[tokio::test]
+async fn response_with_too_large_headers_gets_their_size_named() {
+    let header = format!("x-large: {}", "a".repeat(81 * 1024));
+    expect_invalid_response(&header, "has more than 80 KiB of headers").await;
 }
 
 #[tokio::test]
