@@ -218,14 +218,19 @@ fn selection_failure(error: SelectionError) -> Failure {
 }
 
 fn stand_in_certificate() -> Result<StandInCertificate, Failure> {
-    let made = rcgen::generate_simple_self_signed(["stand-in.invalid".to_owned()]).map_err(|error| {
+    generate_certificate().map_err(|error| {
         Failure::new(
             Exit::Undetermined,
             format!("can't generate a certificate for the check: {error}"),
         )
-    })?;
+    })
+}
+
+fn generate_certificate() -> Result<StandInCertificate, rcgen::Error> {
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+    let parameters = rcgen::CertificateParams::new(["stand-in.invalid".to_owned()])?;
     Ok(StandInCertificate {
-        certificate: made.cert.pem(),
-        key: made.signing_key.serialize_pem(),
+        certificate: parameters.self_signed(&key)?.pem(),
+        key: key.serialize_pem(),
     })
 }
