@@ -1,4 +1,4 @@
-//! One team's first health check hangs, and another team changes its Route on the same port.
+//! The first health check of a Route's new backend hangs. Meanwhile, the old backend serves, and other Routes can change.
 
 use std::path::Path;
 
@@ -139,6 +139,46 @@ async fn new_backend_serves_while_the_health_check_of_another_host_hangs(program
 }
 
 test_on_both_envoys!(new_backend_serves_while_the_health_check_of_another_host_hangs);
+
+async fn tcp_route_keeps_its_old_backend_until_the_new_one_has_passed_its_check(program: &Path) {
+    let cart = EchoBackend::start("cart").await;
+    let admin = EchoBackend::start("admin").await;
+    let silent = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let silent_port = silent.local_addr().expect("an address").port();
+    let gateway = gateway_with_envoy_proxy("")
+        .replace("PORT", &ports::HTTP.to_string())
+        .replace("protocol: HTTP", "protocol: TCP");
+    let services = [
+        service("shop", "cart", &[("127.0.0.1", cart.port)]),
+        service("shop", "silent", &[("127.0.0.1", silent_port)]),
+    ];
+    let check = "  healthCheck: {panicThreshold: 0, active: {type: HTTP, http: {path: /}, timeout: 10m}}";
+    let checked_route = |backend: &str| {
+        let route = http_route(
+            "slow",
+            &format!("  rules: [{{backendRefs: [{{name: {backend}, port: 80}}]}}]"),
+        );
+        let check = policy("BackendTrafficPolicy", "slow", check);
+        format!("{route}---{check}").replace("HTTPRoute", "TCPRoute")
+    };
+    let host = StandaloneAgent::start(AGENT, program, &[&gateway, &services.join("---")]);
+    host.write("slow.yaml", &[&checked_route("cart")]);
+    expect_backend(&host, "slow", "cart").await;
+
+    let load = Load::start(1, ports::HTTP, &get("slow.example.com/"));
+    host.write("slow.yaml", &[&checked_route("silent")]);
+    expect_warming(&host, 1).await;
+    let teams = Teams {
+        host,
+        load,
+        silent,
+        admin,
+        _cart: cart,
+    };
+    teams.finish().await;
+}
+
+test_on_both_envoys!(tcp_route_keeps_its_old_backend_until_the_new_one_has_passed_its_check);
 
 /// The ListenerSet `name` with an HTTPS listener, its certificate, and its Route to `backend`.
 fn tenant(name: &str, backend: &str, authority: &TestCa) -> String {

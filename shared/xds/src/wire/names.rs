@@ -6,6 +6,7 @@
 //! | A cluster that a listener's HTTP filter calls | The same without addresses, since a new name replaces the filter |
 //! | The cluster of a TCP, TLS or UDP route | The filter chains that forward to it. It changes in place unless those change anyway |
 //! | Endpoints | The above and the cluster's settings, so that the two change together |
+//! | The endpoints of a TCP or TLS route that only uses checked ones | Also its backends and the addresses in a Backend. Envoy then warms the cluster again, and keeps the old endpoints until it has checked the new ones |
 //! | An injected credential | Its header, and the backends that get it. It rotates in place, and no backend gets that of another |
 //! | An OIDC client secret | The client and its provider, likewise |
 //! | A certificate or CA | Nothing. Tools renew it unattended, so that must replace no cluster or listener |
@@ -39,6 +40,9 @@ const METADATA_OBJECT: [u32; 6] = [VALUE, ENTRIES, VALUE, 6, 1, 5];
 
 /// The path from an entry of a `Struct` to its text.
 const STRING_VALUE: [u32; 2] = [VALUE, 3];
+
+/// The path from a `Cluster` to `common_lb_config.healthy_panic_threshold`.
+const PANIC_THRESHOLD: [u32; 2] = [27, 1];
 
 /// How one cluster is sent. The default changes nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -121,13 +125,29 @@ pub(super) fn cluster_naming(
     naming.keeps_metadata |= is_immutable || uses.of(name).any(|how| matches!(how, NameUse::Datagrams(_)));
 
     let proxies = forwarding_proxies(name, uses);
-    // The usual name of a shared cluster can't come to mean another backend.
-    if names.keeps_all || is_read(name, owner, uses) || (owner == ClusterOwner::Backend && proxies.is_some()) {
+    if names.keeps_all || is_read(name, owner, uses) {
         naming.keeps_metadata |= proxies.is_none();
         return naming;
     }
 
+    let mut checked_backends = None;
+    if proxies.is_some() && !is_immutable && uses_only_checked_endpoints(&cluster.body) {
+        let mut meaning = backends(cluster, endpoints);
+        for locality in localities(cluster, endpoints) {
+            add_written_addresses(&mut meaning, locality, &names.service_backends);
+        }
+        checked_backends = Some(meaning.0);
+    }
+    // The usual name of a shared cluster can't come to mean another backend.
+    if owner == ClusterOwner::Backend && proxies.is_some() {
+        naming.endpoints = checked_backends.map(NameHash);
+        return naming;
+    }
+
     let mut whole = proxies.unwrap_or_else(|| backends(cluster, endpoints));
+    if let Some(hash) = checked_backends {
+        whole.add_hash(hash);
+    }
     add_settings(&mut whole, &cluster.body, is_immutable);
     if has_metadata_reader {
         whole.add(NAMESPACE.as_bytes());
@@ -145,6 +165,13 @@ pub(super) fn cluster_naming(
     naming.cluster = Some(NameHash(proxies.unwrap_or(whole).0));
     naming.endpoints = Some(NameHash(whole.0));
     naming
+}
+
+/// Whether the encoded `cluster` has an active health check, and no panic mode in which it would use unchecked endpoints.
+fn uses_only_checked_endpoints(cluster: &[u8]) -> bool {
+    // A percentage of 0 is an empty message.
+    let never_panics = content_at(cluster, &PANIC_THRESHOLD).is_some_and(<[u8]>::is_empty);
+    never_panics && content_at(cluster, &[shapes::HEALTH_CHECKS]).is_some()
 }
 
 fn is_read(cluster: &str, owner: ClusterOwner, uses: &ResourceUses) -> bool {

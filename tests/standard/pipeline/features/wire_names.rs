@@ -323,23 +323,77 @@ fn cluster_of_an_authorizer_never_changes_in_place() {
     assert_ne!(name(&limited, Route, ""), name(&first, Route, ""));
 }
 
+fn tcp_route(backend: &str) -> String {
+    web(backend, "")
+        .replace("HTTPRoute", "TCPRoute")
+        .replace("filters: [], ", "")
+}
+
+const ONLY_CHECKED: &str = "healthCheck: {panicThreshold: 0, active: {type: TCP, tcp: {}}}";
+const TO_OWN: &str = "own, group: gateway.envoyproxy.io, kind: Backend";
+
+fn own_backend(address: &str) -> String {
+    format!(
+        "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {{name: own, namespace: shop}}\n\
+         spec: {{endpoints: [{{ip: {{address: {address}, port: 80}}}}]}}"
+    )
+}
+
+#[test]
+fn only_checked_endpoints_of_a_tcp_route_are_renamed_for_other_backends_or_written_addresses_but_not_for_pods() {
+    let gateway = gateway("protocol: TCP");
+    let mut fleet = Fleet::new();
+    for (spec, is_renamed) in [
+        (ONLY_CHECKED, true),
+        ("healthCheck: {panicThreshold: 1, active: {type: TCP, tcp: {}}}", false),
+        ("healthCheck: {active: {type: TCP, tcp: {}}}", false),
+        ("healthCheck: {panicThreshold: 0}", false),
+    ] {
+        let policy = policy("BackendTrafficPolicy", "TCPRoute", spec);
+        let mut sent = |backend, address| {
+            let cart = service("shop", "cart", &[(address, 80)]);
+            let sent = fleet.sent(&[&gateway, &tcp_route(backend), &policy, &own_backend(address), &cart]);
+            [Cluster, Endpoints].map(|kind| name(&sent, kind, "tcproute"))
+        };
+        let first = sent("cart", "10.0.0.7");
+        assert_eq!(sent("cart, weight: 5", "10.0.0.8"), first);
+
+        for ([old_cluster, old_endpoints], [cluster, endpoints]) in [
+            (first, sent("stock", "10.0.0.7")),
+            (sent(TO_OWN, "10.0.0.7"), sent(TO_OWN, "10.0.0.8")),
+        ] {
+            assert_eq!(cluster, old_cluster);
+            assert_eq!(endpoints != old_endpoints, is_renamed, "{spec}");
+        }
+    }
+}
+
+#[test]
+fn only_checked_endpoints_of_a_merged_tcp_backend_are_renamed_for_another_address() {
+    let reference = "  infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: edge}}";
+    let gateway = gateway("protocol: TCP").replace("  listeners:", &format!("{reference}\n  listeners:"));
+    let proxy = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyProxy\nmetadata: {name: edge, namespace: infra}\n\
+        spec: {mergeBackends: {}}";
+    let policy = policy("BackendTrafficPolicy", "Gateway", ONLY_CHECKED);
+    let mut fleet = Fleet::new();
+    let [old, new] = ["10.0.0.7", "10.0.0.8"]
+        .map(|address| fleet.sent(&[&gateway, proxy, &tcp_route(TO_OWN), &policy, &own_backend(address)]));
+    assert_eq!(new.of(Listener), old.of(Listener));
+    assert_ne!(name(&new, Endpoints, "backend/"), name(&old, Endpoints, "backend/"));
+}
+
 #[test]
 fn cluster_of_a_tcp_route_is_only_renamed_with_its_filter_chain() {
     let gateway = gateway("protocol: TCP");
-    let route = |backend| {
-        web(backend, "")
-            .replace("HTTPRoute", "TCPRoute")
-            .replace("filters: [], ", "")
-    };
     let mut fleet = Fleet::new();
-    let first = fleet.sent(&[&gateway, &route("cart")]);
+    let first = fleet.sent(&[&gateway, &tcp_route("cart")]);
     assert_eq!(
-        fleet.sent(&[&gateway, &route("stock")]).of(Listener),
+        fleet.sent(&[&gateway, &tcp_route("stock")]).of(Listener),
         first.of(Listener)
     );
 
     let denied = policy("SecurityPolicy", "TCPRoute", "authorization: {defaultAction: Deny}");
-    let protected = fleet.sent(&[&gateway, &route("stock"), &denied]);
+    let protected = fleet.sent(&[&gateway, &tcp_route("stock"), &denied]);
     assert_ne!(name(&protected, Cluster, "tcproute"), name(&first, Cluster, "tcproute"));
 }
 
