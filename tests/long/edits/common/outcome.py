@@ -2,6 +2,7 @@
 
 import re
 from dataclasses import dataclass
+from itertools import product
 
 from common.mocks import MIRRORS
 from common.traffic import Exchange
@@ -15,6 +16,11 @@ IGNORED_PREFIX = "x-slow-bandwidth-"
 # Only the presence of these is compared.
 VARYING = re.compile(r"set-cookie|x-envoy-upstream-service-time|.*-ms")
 LOGIN_STATE = re.compile(r"\b(state|code_challenge)=[^&]*")
+# Envoy adds this header when it fetches the page of a response override. It has the time that the request took to arrive.
+PAGE_MARK = "x-envoy-ip-tags"
+ARRIVAL_TIME = re.compile(r"(?<=^replaced,)\d+")
+# The facts that the redirect to such a page sets.
+OF_REDIRECT = re.compile(rf"(:status|attempts|backend\.(:authority|host|{PAGE_MARK}|x-replaced-response-[a-z-]+))=")
 BACKEND_FIELDS = ("server", "version", "proxy", "tls", "sni", "certificate", "body", "trailers")
 
 Facts = frozenset[str]
@@ -32,6 +38,23 @@ class Outcome:
         attempts = {attempt for each in known for attempt in each.attempts}
         return any(each.facts == self.facts for each in known) and attempts.issuperset(self.attempts)
 
+    @property
+    def is_fetched_page(self) -> bool:
+        """Whether a response override has redirected the request."""
+        return any(fact.startswith(f"backend.{PAGE_MARK}=replaced,") for fact in self.facts)
+
+    def is_redirected_between(self, old: set[Outcome], new: set[Outcome]) -> bool:
+        """Whether the `old` version handled the request, and the `new` one its redirect, which Envoy routes again."""
+        if not self.is_fetched_page:
+            return False
+        firsts = [each for each in old if each.is_fetched_page and each.attempts[:-1] == self.attempts[:-1]]
+        for first, last in product(firsts, new):
+            # Without an override in the new version, the page keeps its own status.
+            from_redirect = first.facts if last.is_fetched_page else first.facts | {":status=200"}
+            if self.facts - last.facts <= from_redirect and all(map(OF_REDIRECT.match, self.facts ^ last.facts)):
+                return True
+        return False
+
     def before_rotations(self, rotations: dict[str, str]) -> Outcome:
         """The outcome with the first value of each credential that is replaced in place."""
 
@@ -47,7 +70,11 @@ def _headers(prefix: str, headers: dict[str, str]) -> set[str]:
     for name in headers.keys() - IGNORED_HEADERS:
         if name.startswith(IGNORED_PREFIX):
             continue
-        value = LOGIN_STATE.sub("", headers[name]) if name == "location" else headers[name]
+        value = headers[name]
+        if name == "location":
+            value = LOGIN_STATE.sub("", value)
+        elif name == PAGE_MARK:
+            value = ARRIVAL_TIME.sub("0", value)
         facts.add(f"{prefix}{name}" if VARYING.fullmatch(name) else f"{prefix}{name}={value}")
     return facts
 

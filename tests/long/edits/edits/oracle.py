@@ -1,5 +1,7 @@
 """Compares each request of an edit with the requests at rest, and judges what its neighbor saw."""
 
+from itertools import pairwise
+
 from common.outcome import Outcome, differences, outcome_of
 from common.traffic import Exchange, Probe, Sender
 from common.verdict import Failure, Verdict
@@ -59,7 +61,11 @@ def _judge_probe(edit: Edit, index: int, exchanges: list[Exchange], verdict: Ver
         current = [known[edit.first_step(step)] for step in exchange.steps]
         # During a change, a backend may get its own old or new credential with either version.
         in_place = {} if exchange.sender is Sender.AT_REST else rotations
-        if not any(_is_outcome_of(outcome, version, in_place) for version in current):
+        if any(_is_outcome_of(outcome, version, in_place) for version in current):
+            continue
+        if any(old != new and outcome.is_redirected_between(old, new) for old, new in pairwise(current)):
+            verdict.figures.counts["requests whose internal redirect got the next version"] += 1
+        else:
             verdict.figures.counts["requests with a third outcome"] += 1
             wrong.setdefault(outcome, []).append(exchange)
     for outcome, (first, *more) in wrong.items():
