@@ -19,6 +19,8 @@ VARYING_TEXT = [
         r"\b00-[0-9a-f]{32}-[0-9a-f]{16}-": "TRACE-",
         r"(127\.0\.0\.1:)(3[2-9]|[4-6]\d)\d{3}\b": r"\1CLIENT_PORT",
         r"\w{3}, \d\d \w{3} \d{4} [\d:]{8} GMT": "DATE",
+        # A probe repeats until an endpoint is ejected, which Envoy's timer delays by up to a second.
+        r"(#\d+ try )\d+$": r"\1NUMBER",
         # The ID of a stream.
         r"^\d{12,20}$": "NUMBER",
         r"\b(state|code_challenge|code_verifier)=[^&]*": r"\1=RANDOM",
