@@ -42,11 +42,25 @@ impl Mutant {
         let after = case.statuses(outcome);
         let mut affected = Vec::new();
         for status in &before {
-            if self.is_other_route(status) && !after.contains(status) {
+            if self.is_other_route(status) && !after.iter().any(|new| self.is_unaffected(status, new)) {
                 affected.push(format!("{} {:?}", status.kind, status.metadata));
             }
         }
         affected
+    }
+
+    /// Whether `new` equals `old`, except that an overlap with the mutated route has begun or ended.
+    fn is_unaffected(&self, old: &ObjectStatus, new: &ObjectStatus) -> bool {
+        if old == new {
+            return true;
+        }
+        let (old_rest, old_overlaps) = split_overlaps(old);
+        let (new_rest, new_overlaps) = split_overlaps(new);
+        let names_mutated = |message: &String| {
+            let mut names = message.split([' ', ',']).filter_map(|word| word.split_once('/'));
+            names.any(|(_, name)| name == self.name)
+        };
+        old_rest == new_rest && old_overlaps.iter().chain(&new_overlaps).any(names_mutated)
     }
 
     /// Whether `status` belongs to a route that isn't the mutated object.
@@ -55,6 +69,21 @@ impl Mutant {
         let is_mutated = status.kind == self.kind && has_same_name;
         status.kind.ends_with("Route") && !is_mutated
     }
+}
+
+/// A route's `status` without its `RouteRulesOverlap` conditions, and their messages.
+fn split_overlaps(status: &ObjectStatus) -> (ObjectStatus, Vec<String>) {
+    let mut rest = status.clone();
+    let mut messages = Vec::new();
+    let parents = rest.status.get_mut("parents").and_then(Value::as_array_mut);
+    for parent in parents.into_iter().flatten() {
+        if let Some(conditions) = parent.get_mut("conditions").and_then(Value::as_array_mut) {
+            for overlap in conditions.extract_if(.., |condition| condition["type"] == "RouteRulesOverlap") {
+                messages.push(overlap["message"].to_string());
+            }
+        }
+    }
+    (rest, messages)
 }
 
 /// Strings that some parser may treat specially: as an address, path, expression, format, duration, name or
