@@ -16,7 +16,7 @@ IGNORED_PREFIX = "x-slow-bandwidth-"
 # Only the presence of these is compared.
 VARYING = re.compile(r"set-cookie|x-envoy-upstream-service-time|.*-ms")
 LOGIN_STATE = re.compile(r"\b(state|code_challenge)=[^&]*")
-# Envoy adds this header when it fetches the page of a response override. It has the time that the request took to arrive.
+# Envoy adds this header when it fetches the page of a response override. It has the duration of the request.
 PAGE_MARK = "x-envoy-ip-tags"
 ARRIVAL_TIME = re.compile(r"(?<=^replaced,)\d+")
 # The facts that the redirect to such a page sets.
