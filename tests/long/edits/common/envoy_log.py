@@ -8,6 +8,8 @@ from pathlib import Path
 NACK = re.compile(r"config for \S+\.(\w+) rejected: (.*?)(?=^\[\d{4}-|\Z)", re.DOTALL | re.MULTILINE)
 BACKTRACE = re.compile(r"\[critical\]\[backtrace\] \S+ (.*)")
 EXIT = re.compile(r"guard: Envoy exited unexpectedly: (.*)")
+# A crash may not repeat, and only these lines have the assertion or the allocator's error.
+LINES_BEFORE_CRASH = 10
 
 
 class EnvoyLog:
@@ -35,9 +37,12 @@ class EnvoyLog:
         return NACK.findall(self._text)
 
     def crashes(self) -> list[str]:
-        """The first line of a backtrace, and the exits if the test has not caused them all."""
+        """A backtrace with the lines before it, and the exits if the test has not caused them all."""
         self._follow()
-        crashes: list[str] = BACKTRACE.findall(self._text)[:1]
+        crashes: list[str] = []
+        if first := BACKTRACE.search(self._text):
+            before = self._text[: first.start()].splitlines()[-LINES_BEFORE_CRASH:]
+            crashes.append("\n".join([*BACKTRACE.findall(self._text), "after:", *before]))
         exits = EXIT.findall(self._text)
         if len(exits) > self._expected_exits:
             crashes += exits
