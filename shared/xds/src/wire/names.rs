@@ -133,9 +133,7 @@ pub(super) fn cluster_naming(
     let mut checked_backends = None;
     if proxies.is_some() && !is_immutable && uses_only_checked_endpoints(&cluster.body) {
         let mut meaning = backends(cluster, endpoints);
-        for locality in localities(cluster, endpoints) {
-            add_written_addresses(&mut meaning, locality, &names.service_backends);
-        }
+        add_written_addresses(&mut meaning, cluster, endpoints, &names.service_backends);
         checked_backends = Some(meaning.0);
     }
     // The usual name of a shared cluster can't come to mean another backend.
@@ -158,9 +156,7 @@ pub(super) fn cluster_naming(
         }
     }
     if proxies.is_none() && !is_called_by_listener {
-        for locality in localities(cluster, endpoints) {
-            add_written_addresses(&mut whole, locality, &names.service_backends);
-        }
+        add_written_addresses(&mut whole, cluster, endpoints, &names.service_backends);
     }
     naming.cluster = Some(NameHash(proxies.unwrap_or(whole).0));
     naming.endpoints = Some(NameHash(whole.0));
@@ -236,18 +232,29 @@ fn backend_object(locality: &[u8]) -> Option<&[u8]> {
     content_at(ours, &METADATA_OBJECT)
 }
 
-/// Adds the endpoints of `locality`, if a user wrote them into a Backend.
-fn add_written_addresses(meaning: &mut Meaning, locality: &[u8], service_backends: &BTreeSet<ObjectKey>) {
+/// Adds the endpoints of `cluster` that a user wrote into a Backend.
+fn add_written_addresses(
+    meaning: &mut Meaning,
+    cluster: &Resource,
+    endpoints: Option<&Resource>,
+    service_backends: &BTreeSet<ObjectKey>,
+) {
+    for locality in localities(cluster, endpoints) {
+        if has_written_addresses(locality, service_backends) {
+            for endpoint in contents(locality, shapes::LB_ENDPOINTS) {
+                meaning.add(endpoint);
+            }
+        }
+    }
+}
+
+fn has_written_addresses(locality: &[u8], service_backends: &BTreeSet<ObjectKey>) -> bool {
     let object = backend_object(locality).unwrap_or_default();
     let member = |key: &str| {
         let entry = contents(object, ENTRIES).find(|entry| content_at(entry, &[NAME]) == Some(key.as_bytes()));
         text(content_at(entry.unwrap_or_default(), &STRING_VALUE).unwrap_or_default())
     };
-    if member("kind") == "Backend" && !service_backends.contains(&ObjectKey::new(member("namespace"), member("name"))) {
-        for endpoint in contents(locality, shapes::LB_ENDPOINTS) {
-            meaning.add(endpoint);
-        }
-    }
+    member("kind") == "Backend" && !service_backends.contains(&ObjectKey::new(member("namespace"), member("name")))
 }
 
 /// Adds `cluster` without our metadata and its endpoints. One that `is_immutable` must never change in place, so all of it counts.
