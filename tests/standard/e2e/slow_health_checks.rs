@@ -140,33 +140,29 @@ async fn new_backend_serves_while_the_health_check_of_another_host_hangs(program
 
 test_on_both_envoys!(new_backend_serves_while_the_health_check_of_another_host_hangs);
 
-async fn tcp_route_keeps_its_old_backend_until_the_new_one_has_passed_its_check(program: &Path) {
+/// A TCPRoute that only uses checked endpoints moves to a backend whose check hangs. `proxy_spec` is that of the
+/// EnvoyProxy, and `route_to` gives the Route and its backend for a port.
+async fn move_checked_tcp_route(program: &Path, proxy_spec: &str, route_to: fn(u16) -> String) {
     let cart = EchoBackend::start("cart").await;
     let admin = EchoBackend::start("admin").await;
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let silent_port = silent.local_addr().expect("an address").port();
-    let gateway = gateway_with_envoy_proxy("")
+    let gateway = gateway_with_envoy_proxy(proxy_spec)
         .replace("PORT", &ports::HTTP.to_string())
         .replace("protocol: HTTP", "protocol: TCP");
-    let services = [
-        service("shop", "cart", &[("127.0.0.1", cart.port)]),
-        service("shop", "silent", &[("127.0.0.1", silent_port)]),
-    ];
-    let check = "  healthCheck: {panicThreshold: 0, active: {type: HTTP, http: {path: /}, timeout: 10m}}";
-    let checked_route = |backend: &str| {
-        let route = http_route(
-            "slow",
-            &format!("  rules: [{{backendRefs: [{{name: {backend}, port: 80}}]}}]"),
-        );
-        let check = policy("BackendTrafficPolicy", "slow", check);
-        format!("{route}---{check}").replace("HTTPRoute", "TCPRoute")
-    };
-    let host = StandaloneAgent::start(AGENT, program, &[&gateway, &services.join("---")]);
-    host.write("slow.yaml", &[&checked_route("cart")]);
+    let check = "
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: BackendTrafficPolicy
+metadata: {name: check, namespace: infra}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
+  healthCheck: {panicThreshold: 0, active: {type: HTTP, http: {path: /}, timeout: 10m}}";
+    let host = StandaloneAgent::start(AGENT, program, &[&gateway, check]);
+    host.write("slow.yaml", &[&route_to(cart.port)]);
     expect_backend(&host, "slow", "cart").await;
 
     let load = Load::start(1, ports::HTTP, &get("slow.example.com/"));
-    host.write("slow.yaml", &[&checked_route("silent")]);
+    host.write("slow.yaml", &[&route_to(silent_port)]);
     expect_warming(&host, 1).await;
     let teams = Teams {
         host,
@@ -178,7 +174,40 @@ async fn tcp_route_keeps_its_old_backend_until_the_new_one_has_passed_its_check(
     teams.finish().await;
 }
 
+fn tcp_route(backend_ref: &str) -> String {
+    http_route("slow", &format!("  rules: [{{backendRefs: [{backend_ref}]}}]")).replace("HTTPRoute", "TCPRoute")
+}
+
+/// Each port has a Service of its own.
+fn tcp_route_to_service(port: u16) -> String {
+    let name = format!("at-{port}");
+    let route = tcp_route(&format!("{{name: {name}, port: 80}}"));
+    format!("{route}---{}", service("shop", &name, &[("127.0.0.1", port)]))
+}
+
+/// The port is written into one Backend.
+fn tcp_route_to_address(port: u16) -> String {
+    let route = tcp_route("{group: gateway.envoyproxy.io, kind: Backend, name: own}");
+    format!(
+        "{route}---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: Backend
+metadata: {{name: own, namespace: shop}}
+spec: {{endpoints: [{{ip: {{address: 127.0.0.1, port: {port}}}}}]}}"
+    )
+}
+
+async fn tcp_route_keeps_its_old_backend_until_the_new_one_has_passed_its_check(program: &Path) {
+    move_checked_tcp_route(program, "", tcp_route_to_service).await;
+}
+
 test_on_both_envoys!(tcp_route_keeps_its_old_backend_until_the_new_one_has_passed_its_check);
+
+async fn merged_tcp_backend_keeps_its_old_address_until_the_new_one_has_passed_its_check(program: &Path) {
+    move_checked_tcp_route(program, "mergeBackends: {}", tcp_route_to_address).await;
+}
+
+test_on_both_envoys!(merged_tcp_backend_keeps_its_old_address_until_the_new_one_has_passed_its_check);
 
 /// The ListenerSet `name` with an HTTPS listener, its certificate, and its Route to `backend`.
 fn tenant(name: &str, backend: &str, authority: &TestCa) -> String {
