@@ -1,7 +1,12 @@
 //! A case with one value replaced by an unusual one of its type.
 
+use std::collections::BTreeSet;
+
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_pipeline::PipelineOutput;
+use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::status::object::ObjectStatus;
+use gateway_translate::translate::Translation;
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -28,7 +33,7 @@ pub struct Mutant {
     /// What was changed: object, field, value.
     pub change: String,
     kind: String,
-    name: String,
+    key: ObjectKey,
 }
 
 impl Mutant {
@@ -38,52 +43,68 @@ impl Mutant {
         if !ISOLATED_KINDS.contains(&self.kind.as_str()) || self.change.contains(" spec.target") {
             return Vec::new();
         }
-        let before = case.statuses(&case.applied(&case.manifests));
+        let original = case.applied(&case.manifests);
+        let mut overlapping = self.overlapping_routes(&original.translation);
+        overlapping.extend(self.overlapping_routes(&outcome.translation));
+
         let after = case.statuses(outcome);
         let mut affected = Vec::new();
-        for status in &before {
-            if self.is_other_route(status) && !after.iter().any(|new| self.is_unaffected(status, new)) {
-                affected.push(format!("{} {:?}", status.kind, status.metadata));
+        for old in &case.statuses(&original) {
+            let Some(route) = original
+                .translation
+                .routes
+                .keys()
+                .find(|route| is_status_of(old, route))
+            else {
+                continue;
+            };
+            if self.is_mutated(route) || after.contains(old) {
+                continue;
+            }
+            // An overlap with the mutated route may begin or end.
+            let differs_in_overlaps = after.iter().any(|new| without_overlaps(new) == without_overlaps(old));
+            if !(differs_in_overlaps && overlapping.contains(route)) {
+                affected.push(format!("{} {}", old.kind, route.key));
             }
         }
         affected
     }
 
-    /// Whether `new` equals `old`, except that an overlap with the mutated route has begun or ended.
-    fn is_unaffected(&self, old: &ObjectStatus, new: &ObjectStatus) -> bool {
-        if old == new {
-            return true;
-        }
-        let (old_rest, old_overlaps) = split_overlaps(old);
-        let (new_rest, new_overlaps) = split_overlaps(new);
-        let names_mutated = |message: &String| {
-            let mut names = message.split([' ', ',']).filter_map(|word| word.split_once('/'));
-            names.any(|(_, name)| name == self.name)
-        };
-        old_rest == new_rest && old_overlaps.iter().chain(&new_overlaps).any(names_mutated)
+    fn is_mutated(&self, route: &RouteId) -> bool {
+        route.kind.kind() == self.kind && route.key == self.key
     }
 
-    /// Whether `status` belongs to a route that isn't the mutated object.
-    fn is_other_route(&self, status: &ObjectStatus) -> bool {
-        let has_same_name = status.metadata.get("name").is_some_and(|name| **name == *self.name);
-        let is_mutated = status.kind == self.kind && has_same_name;
-        status.kind.ends_with("Route") && !is_mutated
+    /// The routes that have the same match as the mutated object on some listener.
+    fn overlapping_routes<'t>(&self, translation: &'t Translation) -> BTreeSet<&'t RouteId> {
+        let mut others = BTreeSet::new();
+        let Some((mutated, fragment)) = translation.routes.iter().find(|(route, _)| self.is_mutated(route)) else {
+            return others;
+        };
+        for (listener, _, routes) in fragment.parents.iter().flat_map(|parent| parent.attachments()) {
+            if let Some(summary) = translation.listeners.get(&listener.ir_name) {
+                others.extend(routes.iter().flat_map(|route| summary.conflicts(mutated, route)));
+            }
+        }
+        others
     }
 }
 
-/// A route's `status` without its `RouteRulesOverlap` conditions, and their messages.
-fn split_overlaps(status: &ObjectStatus) -> (ObjectStatus, Vec<String>) {
+fn is_status_of(status: &ObjectStatus, route: &RouteId) -> bool {
+    status.kind == route.kind.kind()
+        && status.metadata.get("namespace") == Some(&route.key.namespace)
+        && status.metadata.get("name") == Some(&route.key.name)
+}
+
+/// A route's `status` without its `RouteRulesOverlap` conditions.
+fn without_overlaps(status: &ObjectStatus) -> ObjectStatus {
     let mut rest = status.clone();
-    let mut messages = Vec::new();
     let parents = rest.status.get_mut("parents").and_then(Value::as_array_mut);
     for parent in parents.into_iter().flatten() {
         if let Some(conditions) = parent.get_mut("conditions").and_then(Value::as_array_mut) {
-            for overlap in conditions.extract_if(.., |condition| condition["type"] == "RouteRulesOverlap") {
-                messages.push(overlap["message"].to_string());
-            }
+            conditions.retain(|condition| condition["type"] != "RouteRulesOverlap");
         }
     }
-    (rest, messages)
+    rest
 }
 
 /// Strings that some parser may treat specially: as an address, path, expression, format, duration, name or
@@ -211,6 +232,7 @@ pub fn mutant(manifests: &str, rng: &mut SeededRng) -> Option<Mutant> {
     let object = objects.get_mut(*rng.pick(&candidates)?)?;
     let kind = object["kind"].as_str()?.to_owned();
     let name = object.pointer("/metadata/name")?.as_str()?.to_owned();
+    let key = ObjectKey::new(object["metadata"]["namespace"].as_str().unwrap_or("default"), &name);
 
     let pointer = rng.pick(&mutable_fields(object))?.clone();
     let value = object.pointer_mut(&pointer)?;
@@ -223,7 +245,7 @@ pub fn mutant(manifests: &str, rng: &mut SeededRng) -> Option<Mutant> {
         manifests: documents.join("---\n"),
         change,
         kind,
-        name,
+        key,
     })
 }
 
