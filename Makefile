@@ -218,7 +218,7 @@ paging-day: ## Test for false and missed alarms in a simulated day of traffic on
 values: ## Test that we accept the values that Envoy accepts and no others, unless a reason is documented ([VALUES="--count 2000 --seed 1 --only formats"])
 	@envoy=$$(hack/tools.py get envoy) && ENVOY_BINARY="$$envoy" $(TOOLS) values $(VALUES)
 
-soak: bench-programs ## Test 10,000 changes under traffic, and kill the agent 20 times ([SOAK="--changes 1000 --kills 2 --seed 2"])
+soak: bench-programs ## Test 50,000 changes under traffic, and kill the agent 20 times ([SOAK="--changes 100000 --kills 2 --seed 2"])
 	@envoy=$$(hack/tools.py get envoy) && ENVOY_BINARY="$$envoy" $(TARGET)/release/gateway-tools soak $(SOAK)
 
 fuzz: ## Test that fuzzed manifests, or fuzzed input for one parser, cause no panic ([CORPUS=DIR] [FUZZ="--minutes 60 --seed 2 --parser cel --envoy"])

@@ -15,8 +15,6 @@ use crate::process::{Process, binary, last_lines, raise_file_limit};
 
 /// The time between two changes.
 const PACE: Duration = Duration::from_millis(10);
-/// The number of changes before the memory of a new agent is measured.
-const WARM_UP: usize = 500;
 /// The number of changes while no agent runs, after each kill.
 const WHILE_DOWN: usize = 10;
 /// The memory growth that is accepted, in percent.
@@ -25,10 +23,11 @@ const GROWTH_LIMIT: f64 = 10.0;
 /// Changes routes under traffic and kills the agent. Fails on a failed request, a wrong backend or memory growth.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The number of changes.
-    #[arg(long, default_value_t = 10_000)]
+    /// The number of changes. Memory must not grow during their second half. The first half has to fill the agent's
+    /// timeline, which takes about 20,000 after the last kill.
+    #[arg(long, default_value_t = 50_000)]
     changes: usize,
-    /// How often the agent is killed, during the first half of the changes.
+    /// How often the agent is killed, during the first tenth of the changes.
     #[arg(long, default_value_t = 20)]
     kills: usize,
     /// The same seed gives the same changes.
@@ -57,21 +56,18 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<bool> {
     for problem in tally.failed.iter().take(10).chain(tally.wrong_backend.iter().take(10)) {
         println!("  {problem}");
     }
-    let [first, restarted, end] = memory?;
-    let growth = (end / restarted - 1.0) * 100.0;
-    println!("memory after warm-up: {first:.1} MiB in the first agent, {restarted:.1} MiB in the last");
+    let [halfway, end] = memory?;
+    let growth = (end / halfway - 1.0) * 100.0;
+    println!("memory after half of the changes: {halfway:.1} MiB");
     println!("memory at the end: {end:.1} MiB ({growth:+.1} %, the limit is {GROWTH_LIMIT} %)");
     Ok(tally.total() > 0 && tally.failed.is_empty() && tally.wrong_backend.is_empty() && growth <= GROWTH_LIMIT)
 }
 
-/// Makes all changes and kills. Returns the memory of the first and the last agent after warm-up, and at the end.
-async fn churn(args: &Args, host: &mut StandaloneAgent, objects: &mut Objects) -> anyhow::Result<[f64; 3]> {
+/// Makes all changes and kills. Returns the memory of the last agent after half of the changes, and at the end.
+async fn churn(args: &Args, host: &mut StandaloneAgent, objects: &mut Objects) -> anyhow::Result<[f64; 2]> {
     let envoy = Process::find(&host.state(), "envoy")?;
-    let warm_up = WARM_UP.min(args.changes / 10);
-    let between = (args.changes / 2 - warm_up).checked_div(args.kills).unwrap_or_default();
+    let between = (args.changes / 10).checked_div(args.kills).unwrap_or_default();
     let while_down = WHILE_DOWN.min(between);
-    change(objects, warm_up).await?;
-    let first = memory(host, objects).await?;
     for kill in 1..=args.kills {
         change(objects, between - while_down).await?;
         host.kill_agent();
@@ -85,10 +81,11 @@ async fn churn(args: &Args, host: &mut StandaloneAgent, objects: &mut Objects) -
             "Envoy was replaced after kill {kill}"
         );
     }
-    change(objects, warm_up).await?;
-    let restarted = memory(host, objects).await?;
-    change(objects, args.changes - 2 * warm_up - between * args.kills).await?;
-    Ok([first, restarted, memory(host, objects).await?])
+    let half = args.changes / 2;
+    change(objects, half - between * args.kills).await?;
+    let halfway = memory(host, objects).await?;
+    change(objects, args.changes - half).await?;
+    Ok([halfway, memory(host, objects).await?])
 }
 
 async fn change(objects: &mut Objects, count: usize) -> anyhow::Result<()> {
