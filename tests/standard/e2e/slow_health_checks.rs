@@ -15,6 +15,7 @@ use tokio::net::{TcpListener, TcpStream};
 use crate::{gateway_with_envoy_proxy, policy};
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
+const ONLY_CHECKED: &str = "  healthCheck: {panicThreshold: 0, active: {type: HTTP, http: {path: /}, timeout: 10m}}";
 
 fn route(name: &str, backend: &str) -> String {
     let spec =
@@ -141,8 +142,8 @@ async fn new_backend_serves_while_the_health_check_of_another_host_hangs(program
 test_on_both_envoys!(new_backend_serves_while_the_health_check_of_another_host_hangs);
 
 /// A TCPRoute that only uses checked endpoints moves to a backend whose check hangs. `proxy_spec` is that of the
-/// EnvoyProxy, and `route_to` gives the Route and its backend for a port.
-async fn move_checked_tcp_route(program: &Path, proxy_spec: &str, route_to: fn(u16) -> String) {
+/// EnvoyProxy, `check` is the policy, and `route_to` gives the Route and its backend for a port.
+async fn move_checked_tcp_route(program: &Path, proxy_spec: &str, check: &str, route_to: fn(u16) -> String) {
     let cart = EchoBackend::start("cart").await;
     let admin = EchoBackend::start("admin").await;
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
@@ -150,13 +151,6 @@ async fn move_checked_tcp_route(program: &Path, proxy_spec: &str, route_to: fn(u
     let gateway = gateway_with_envoy_proxy(proxy_spec)
         .replace("PORT", &ports::HTTP.to_string())
         .replace("protocol: HTTP", "protocol: TCP");
-    let check = "
-apiVersion: gateway.envoyproxy.io/v1alpha1
-kind: BackendTrafficPolicy
-metadata: {name: check, namespace: infra}
-spec:
-  targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
-  healthCheck: {panicThreshold: 0, active: {type: HTTP, http: {path: /}, timeout: 10m}}";
     let host = StandaloneAgent::start(AGENT, program, &[&gateway, check]);
     host.write("slow.yaml", &[&route_to(cart.port)]);
     expect_backend(&host, "slow", "cart").await;
@@ -198,13 +192,17 @@ spec: {{endpoints: [{{ip: {{address: 127.0.0.1, port: {port}}}}}]}}"
 }
 
 async fn tcp_route_keeps_its_old_backend_until_the_new_one_has_passed_its_check(program: &Path) {
-    move_checked_tcp_route(program, "", tcp_route_to_service).await;
+    let check = policy("BackendTrafficPolicy", "slow", ONLY_CHECKED).replace("HTTPRoute", "TCPRoute");
+    move_checked_tcp_route(program, "", &check, tcp_route_to_service).await;
 }
 
 test_on_both_envoys!(tcp_route_keeps_its_old_backend_until_the_new_one_has_passed_its_check);
 
 async fn merged_tcp_backend_keeps_its_old_address_until_the_new_one_has_passed_its_check(program: &Path) {
-    move_checked_tcp_route(program, "mergeBackends: {}", tcp_route_to_address).await;
+    let check = policy("BackendTrafficPolicy", "edge", ONLY_CHECKED)
+        .replace("HTTPRoute", "Gateway")
+        .replace("namespace: shop", "namespace: infra");
+    move_checked_tcp_route(program, "mergeBackends: {}", &check, tcp_route_to_address).await;
 }
 
 test_on_both_envoys!(merged_tcp_backend_keeps_its_old_address_until_the_new_one_has_passed_its_check);
