@@ -6,6 +6,7 @@
 mod cache;
 mod dependence;
 mod locations;
+mod name_index;
 mod names;
 mod parts;
 mod patcher;

@@ -20,6 +20,13 @@ pub(super) struct LongList {
     item_message: &'static str,
 }
 
+impl LongList {
+    pub(super) fn items_in<'j>(&self, message: &'j Value) -> &'j [Value] {
+        let items = message.get(self.field).and_then(Value::as_array);
+        items.map_or(&[], Vec::as_slice)
+    }
+}
+
 /// The long lists of a resource. Each is a field of the items of the one before it.
 pub(super) const fn long_lists(kind: ResourceType) -> &'static [LongList] {
     match kind {
@@ -63,6 +70,14 @@ enum Scope {
     Insertion(usize),
     /// It removes the part from its list, which had this length.
     Removal(usize),
+}
+
+/// What an operation does to an item of the outermost long list.
+#[derive(Clone, Copy)]
+pub(super) enum OuterChange {
+    Edit,
+    Insertion,
+    Removal,
 }
 
 /// The parts of `json` that `op` changes at `pointers`; `None` if the whole resource has to be validated.
@@ -142,6 +157,17 @@ impl Part {
     /// The long lists that are in it, in a resource of this `kind`.
     pub(super) fn long_lists(&self, kind: ResourceType) -> &'static [LongList] {
         long_lists(kind).get(self.items.len()..).unwrap_or_default()
+    }
+
+    /// The position in the outermost long list of the item that it is or is in, and what happens to that item.
+    pub(super) fn outer_change(&self) -> Option<(usize, OuterChange)> {
+        let ((_, position), inner_items) = self.items.split_first()?;
+        let change = match (self.scope, inner_items) {
+            (Scope::Insertion(_), []) => OuterChange::Insertion,
+            (Scope::Removal(_), []) => OuterChange::Removal,
+            _ => OuterChange::Edit,
+        };
+        Some((*position, change))
     }
 
     /// What the paths of its fields begin with, such as `virtual_hosts[3].`.

@@ -15,7 +15,8 @@ use serde_json::{Map, Value};
 
 use super::dependence::MissedElements;
 use super::locations::{is_action_of_exception, is_unfit, why_missing, with_missing_parent};
-use super::parts::{Part, changed_parts, long_lists};
+use super::name_index::NameIndex;
+use super::parts::{OuterChange, Part, changed_parts, long_lists};
 use super::selection::{self, has_nested_lists};
 use crate::message::json::{FieldNaming, decode_part, encode_part, from_json, to_named_json};
 use crate::message::rules;
@@ -52,6 +53,8 @@ struct Document {
     was_valid: bool,
     /// Whether it has, or has had, another field with the name of a long list.
     has_nested_lists: bool,
+    /// It is made when a patch selects by name.
+    name_index: Option<NameIndex>,
     is_edited: bool,
 }
 
@@ -155,7 +158,7 @@ impl Patcher {
                     };
                     document.is_edited = was_edited;
                     for (part, original) in originals {
-                        part.restore(&mut document.json, original);
+                        document.restore(key.0, &part, original);
                     }
                 }
             }
@@ -189,8 +192,7 @@ impl Patcher {
             return Ok(PatchEffect::missed(not_found(*kind, name)));
         }
         let document = self.document(key)?;
-        let mut pointers =
-            selection::pointers(*kind, &document.json, document.has_nested_lists, operation).map_err(in_operation)?;
+        let mut pointers = document.pointers(*kind, operation).map_err(in_operation)?;
         pointers.retain(|pointer| !is_action_of_exception(&document.json, pointer));
         if pointers.is_empty() {
             return Ok(PatchEffect::missed(in_operation(no_match_fault(operation))));
@@ -354,8 +356,29 @@ impl Document {
             has_nested_lists: has_nested_lists(*kind, &json, long_lists(*kind)),
             json,
             was_valid: resource.is_some_and(|resource| rules::violation(kind.message(), &resource.body).is_none()),
+            name_index: None,
             is_edited: false,
         })
+    }
+
+    /// The locations that `operation` selects.
+    fn pointers(&mut self, kind: ResourceType, operation: &JsonPatchOperation) -> Result<Vec<String>, Diagnostic> {
+        selection::pointers(kind, &self.json, self.has_nested_lists, &mut self.name_index, operation)
+    }
+
+    /// Takes back the change of `part`, which may have failed.
+    fn restore(&mut self, kind: ResourceType, part: &Part, original: Option<Value>) {
+        match part.outer_change() {
+            Some((_, OuterChange::Insertion | OuterChange::Removal)) => self.name_index = None,
+            Some((_, OuterChange::Edit)) | None => self.index_names(kind, part, original.as_ref()),
+        }
+        part.restore(&mut self.json, original);
+    }
+
+    fn index_names(&mut self, kind: ResourceType, part: &Part, content: Option<&Value>) {
+        if let Some(index) = &mut self.name_index {
+            index.follow(kind, part, content);
+        }
     }
 }
 
@@ -367,6 +390,7 @@ fn validate_part(
     table: &XdsResources,
 ) -> Result<(), Diagnostic> {
     let Some(mut content) = part.result(&document.json) else {
+        document.index_names(*kind, part, None);
         return Ok(());
     };
     let message = part.message(*kind);
@@ -379,6 +403,7 @@ fn validate_part(
     }
     let decoded = decode_part(message, &encoded).map_err(malformed)?;
     document.has_nested_lists |= has_nested_lists(*kind, &decoded, part.long_lists(*kind));
+    document.index_names(*kind, part, Some(&decoded));
     part.set(&mut document.json, decoded);
     Ok(())
 }

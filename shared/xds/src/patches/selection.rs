@@ -1,5 +1,5 @@
 //! Evaluates a JSON path that selects routes, virtual hosts or filter chains by name, such as
-//! `..routes[?(@.name == 'a')].route`. It only reads their names.
+//! `..routes[?(@.name == 'a')].route`. It only reads names.
 //!
 //! For each patch, the library would visit every value of the resource, and compile a regular expression for every name.
 
@@ -11,6 +11,7 @@ use gateway_ir::patch::{JsonPatchOp, JsonPatchOperation};
 use regex::Regex;
 use serde_json::Value;
 
+use super::name_index::NameIndex;
 use super::parts::{LongList, long_lists};
 use crate::table::ResourceType;
 
@@ -49,11 +50,12 @@ enum NameTest<'p> {
 }
 
 /// Like [`matching_pointers`], for the `json` of a resource of this `kind`. With `has_nested_lists`, `..` may find other
-/// lists than its long ones.
+/// lists than its long ones. The `name_index` of `json` is made if it is needed.
 pub(super) fn pointers(
     kind: ResourceType,
     json: &Value,
     has_nested_lists: bool,
+    name_index: &mut Option<NameIndex>,
     operation: &JsonPatchOperation,
 ) -> Result<Vec<String>, Diagnostic> {
     let selection = match Selection::parse(kind, operation.json_path.as_deref().unwrap_or_default()) {
@@ -61,7 +63,14 @@ pub(super) fn pointers(
         _ => return matching_pointers(json, operation),
     };
 
-    let mut items = selection.name.paths_in(json, selection.lists);
+    let mut items = match selection.name {
+        NameTest::Equals(name) => {
+            let index = name_index.get_or_insert_with(|| NameIndex::of(kind, json));
+            let positions = index.positions(name).iter().copied();
+            selection.name.paths_at(json, selection.lists, positions)
+        }
+        NameTest::Matches(_) => selection.name.paths_in(json, selection.lists),
+    };
     if operation.op == JsonPatchOp::Remove {
         items.reverse();
     }
@@ -135,17 +144,24 @@ impl<'p> NameTest<'p> {
 
     /// The JSON path below `message` of each item of the last of `lists` whose name passes.
     fn paths_in(&self, message: &Value, lists: &[LongList]) -> Vec<String> {
+        match lists.first() {
+            Some(list) => self.paths_at(message, lists, 0..list.items_in(message).len()),
+            None if self.passes(message) => vec![String::new()],
+            None => Vec::new(),
+        }
+    }
+
+    /// Like [`Self::paths_in`], for these `positions` in the first of `lists`.
+    fn paths_at(&self, message: &Value, lists: &[LongList], positions: impl Iterator<Item = usize>) -> Vec<String> {
         let mut paths = Vec::new();
         let Some((list, inner_lists)) = lists.split_first() else {
-            if self.passes(message) {
-                paths.push(String::new());
-            }
             return paths;
         };
-        let items = message.get(list.field).and_then(Value::as_array);
-        for (index, item) in items.into_iter().flatten().enumerate() {
+        let items = list.items_in(message);
+        for position in positions {
+            let Some(item) = items.get(position) else { continue };
             for inner in self.paths_in(item, inner_lists) {
-                paths.push(format!(".{}[{index}]{inner}", list.field));
+                paths.push(format!(".{}[{position}]{inner}", list.field));
             }
         }
         paths
@@ -211,7 +227,7 @@ mod tests {
             ] {
                 let operation: JsonPatchOperation = reading::read(&operation).unwrap();
                 let expected = matching_pointers(&json, &operation);
-                assert_eq!(pointers(KIND, &json, false, &operation), expected, "{path}");
+                assert_eq!(pointers(KIND, &json, false, &mut None, &operation), expected, "{path}");
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use gateway_documents::reading;
 use proptest::collection::vec;
-use proptest::prelude::{ProptestConfig, prop_assert, prop_assert_eq, proptest};
+use proptest::prelude::{ProptestConfig, proptest};
 use proptest::sample::select;
 use serde_json::json;
 
@@ -390,6 +390,50 @@ fn field_of_a_connection_manager_is_skipped_at_a_tcp_proxy_and_an_unknown_field_
     }
 }
 
+/// Patches of [`large_resources`] that select by name, and those that rename, insert and remove what they select.
+fn patches_of_names() -> Vec<JsonPatchConfig> {
+    let mut operations = vec![
+        json!({"op": "add", "path": "/virtual_hosts/0", "value": host("b", &["a1"])}),
+        json!({"op": "add", "path": "/virtual_hosts/-", "value": host("a", &["b0"])}),
+        json!({"op": "remove", "path": "/virtual_hosts/0"}),
+        json!({"op": "add", "path": "/virtual_hosts/0/routes/0/there_is_none", "value": 1}),
+    ];
+    for (name, other, other_route) in [("a", "b", "b0"), ("b", "a", "a1")] {
+        let path = format!("$.virtual_hosts[?(@.name == '{name}')]");
+        operations.extend([
+            in_host(name, "replace", "name", &json!(other)),
+            in_host(name, "add", "routes/0", &route(other_route)),
+            in_host(name, "replace", "routes/0/name", &json!(other_route)),
+            json!({"op": "replace", "jsonPath": path, "value": host(other, &[other_route])}),
+            json!({"op": "remove", "jsonPath": path}),
+        ]);
+    }
+    for name in ["a1", "b0"] {
+        let path = format!("..routes[?(@.name == '{name}')]");
+        operations.extend([
+            json!({"op": "add", "jsonPath": path, "path": "request_headers_to_remove/-", "value": "x"}),
+            json!({"op": "remove", "jsonPath": path}),
+        ]);
+    }
+    let patch = |operation| patch(ResourceType::Route, "r", operation);
+    operations.iter().map(patch).collect()
+}
+
+/// Applies each list of `patches` as one policy, by parts and to whole resources.
+fn assert_same_by_parts_and_whole(patches: Vec<Vec<JsonPatchConfig>>) {
+    let policies: Vec<EnvoyPatchPolicy> = patches.into_iter().map(policy_with).collect();
+    let table = large_resources();
+    let names = OtherNames::new();
+    let mut by_parts = Patcher::new(&table, Some(shared_targets(&policies, &names)));
+    let mut whole = Patcher::new(&table, None);
+    assert_eq!(
+        apply_policies(&mut by_parts, &policies, &names),
+        apply_policies(&mut whole, &policies, &names)
+    );
+    assert!(!by_parts.has_invalid_resource);
+    assert_eq!(by_parts.table, whole.table);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
@@ -397,14 +441,14 @@ proptest! {
     fn validating_only_changed_parts_gives_the_results_of_validating_whole_resources(
         patches in vec(vec(select(sample_patches()), 1..4), 1..8)
     ) {
-        let policies: Vec<EnvoyPatchPolicy> = patches.into_iter().map(policy_with).collect();
-        let table = large_resources();
-        let mut by_parts = Patcher::new(&table, Some(shared_targets(&policies, &OtherNames::new())));
-        let mut whole = Patcher::new(&table, None);
-        let names = OtherNames::new();
-        prop_assert_eq!(apply_policies(&mut by_parts, &policies, &names), apply_policies(&mut whole, &policies, &names));
-        prop_assert!(!by_parts.has_invalid_resource);
-        prop_assert_eq!(by_parts.table, whole.table);
+        assert_same_by_parts_and_whole(patches);
+    }
+
+    #[test]
+    fn selection_by_name_after_renames_insertions_removals_and_rollbacks_finds_what_a_new_document_has(
+        patches in vec(vec(select(patches_of_names()), 1..5), 2..8)
+    ) {
+        assert_same_by_parts_and_whole(patches);
     }
 }
 
