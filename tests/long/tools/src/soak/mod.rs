@@ -15,16 +15,21 @@ use crate::process::{Process, binary, last_lines, raise_file_limit};
 
 /// The time between two changes.
 const PACE: Duration = Duration::from_millis(10);
+/// The number of changes after the last kill before memory is first measured.
+const WARM_UP: usize = 500;
 /// The number of changes while no agent runs, after each kill.
 const WHILE_DOWN: usize = 10;
-/// The memory growth that is accepted, in percent.
+/// The memory growth that is accepted in the first half, in MiB, while the agent's bounded stores fill. The timeline takes
+/// 5 MB. So do the earlier objects that the quarantine keeps for up to 32 tables, until Envoy accepts one as a whole.
+const FILLING_LIMIT: f64 = 20.0;
+/// The memory growth that is accepted in the second half, in percent.
 const GROWTH_LIMIT: f64 = 10.0;
 
 /// Changes routes under traffic and kills the agent. Fails on a failed request, a wrong backend or memory growth.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The number of changes. Memory must not grow during their second half. The first half has to fill the agent's
-    /// timeline, which takes about 20,000 after the last kill.
+    /// The number of changes. Their first half has to fill the agent's timeline, which takes about 20,000 after the
+    /// last kill.
     #[arg(long, default_value_t = 50_000)]
     changes: usize,
     /// How often the agent is killed, during the first tenth of the changes.
@@ -56,15 +61,18 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<bool> {
     for problem in tally.failed.iter().take(10).chain(tally.wrong_backend.iter().take(10)) {
         println!("  {problem}");
     }
-    let [halfway, end] = memory?;
+    let [restarted, halfway, end] = memory?;
+    let filling = halfway - restarted;
     let growth = (end / halfway - 1.0) * 100.0;
-    println!("memory after half of the changes: {halfway:.1} MiB");
+    println!("memory after the last kill: {restarted:.1} MiB");
+    println!("memory after half of the changes: {halfway:.1} MiB ({filling:+.1}, the limit is {FILLING_LIMIT})");
     println!("memory at the end: {end:.1} MiB ({growth:+.1} %, the limit is {GROWTH_LIMIT} %)");
-    Ok(tally.total() > 0 && tally.failed.is_empty() && tally.wrong_backend.is_empty() && growth <= GROWTH_LIMIT)
+    let has_served = tally.total() > 0 && tally.failed.is_empty() && tally.wrong_backend.is_empty();
+    Ok(has_served && filling <= FILLING_LIMIT && growth <= GROWTH_LIMIT)
 }
 
-/// Makes all changes and kills. Returns the memory of the last agent after half of the changes, and at the end.
-async fn churn(args: &Args, host: &mut StandaloneAgent, objects: &mut Objects) -> anyhow::Result<[f64; 2]> {
+/// Makes all changes and kills. Returns the memory of the last agent after its warm-up, halfway and at the end.
+async fn churn(args: &Args, host: &mut StandaloneAgent, objects: &mut Objects) -> anyhow::Result<[f64; 3]> {
     let envoy = Process::find(&host.state(), "envoy")?;
     let between = (args.changes / 10).checked_div(args.kills).unwrap_or_default();
     let while_down = WHILE_DOWN.min(between);
@@ -82,10 +90,14 @@ async fn churn(args: &Args, host: &mut StandaloneAgent, objects: &mut Objects) -
         );
     }
     let half = args.changes / 2;
-    change(objects, half - between * args.kills).await?;
+    let until_half = half - between * args.kills;
+    let warm_up = WARM_UP.min(until_half);
+    change(objects, warm_up).await?;
+    let restarted = memory(host, objects).await?;
+    change(objects, until_half - warm_up).await?;
     let halfway = memory(host, objects).await?;
     change(objects, args.changes - half).await?;
-    Ok([halfway, memory(host, objects).await?])
+    Ok([restarted, halfway, memory(host, objects).await?])
 }
 
 async fn change(objects: &mut Objects, count: usize) -> anyhow::Result<()> {
