@@ -152,7 +152,7 @@ tenants: ## Test, without Envoy, that no team changes another team's hosts, in 2
 	TENANT_SEEDS=$(or $(TENANT_SEEDS),20000) FIRST_SEED=$(or $(FIRST_SEED),0) cargo test --locked --workspace --test properties tenants:: -- --nocapture
 
 edits: .venv/testing ## Test that one version handles each request and that no neighbor is drained, in 1,000 edits under traffic ([EDITS="--seed 2 --upgrade-from DIR"] [BINARIES=DIR])
-	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
 	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/long/edits/run_edits.py edits \
 	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(EDITS)
 	@$(if $(EDITS),,$(MAKE) --no-print-directory edits-mistakes edits-tenants)

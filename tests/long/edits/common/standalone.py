@@ -29,6 +29,10 @@ class Setup:
     slots: bool | None
     keep: Path | None
 
+    @property
+    def plugin(self) -> Path:
+        return self.agent.with_name("kubectl-gateway")
+
     def __str__(self) -> str:
         slots = {True: "slots on", False: "slots off", None: "default slots"}[self.slots]
         return f"{self.envoy.name}, {self.profile.value}, {slots}"

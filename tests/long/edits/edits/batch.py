@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import random
+import re
 import time
 from argparse import Namespace
 from collections.abc import Coroutine
@@ -41,6 +42,7 @@ QUIET_SHARE = 0.1
 
 # The agent is killed when one of these rises, or at the latest when the step is served.
 KILL_POINTS = ("cluster_manager.cds.update_attempt", "listener_manager.lds.update_attempt", "http.*rds.*config_reload")
+FILE_ERROR = re.compile(r" ERROR files: (.*)")
 
 
 class _Run:
@@ -72,7 +74,7 @@ class _Run:
             self.kill_step = 1
 
     def _add_edit(self, number: int, place: Place) -> None:
-        edit = generator.generate(self.options.seed, number, place)
+        edit = generator.generate(self.options.seed, number, place, self.setup.plugin)
         if self.options.no_op:
             edit = Edit([edit.versions[1]] * STEPS, edit.probes)
         client = Client(self.mocks.certificates, HOST, place.port)
@@ -87,6 +89,7 @@ class _Run:
             await asyncio.wait_for(self._start(), self.options.patience)
             await self._run_steps_beside_neighbors()
             self._check_envoy()
+            self._check_files()
         except BROKEN as error:
             self.result.error = f"step {len(self.progress.written) - 1} failed: {error!r}"
             return
@@ -200,6 +203,11 @@ class _Run:
             raise LoadError(f"Envoy rejected a {kind}: {message}")
         if crashes := self.installation.log.crashes():
             raise LoadError(f"Envoy crashed: {crashes[0]}")
+
+    def _check_files(self) -> None:
+        """While the file has an error, the agent serves objects of earlier steps."""
+        if error := FILE_ERROR.search((self.folder / "agent.log").read_text()):
+            raise LoadError(f"the test wrote an invalid object: {error[1]}")
 
 
 async def run(options: Namespace, batch: Batch, result: Result) -> None:

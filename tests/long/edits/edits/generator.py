@@ -4,6 +4,7 @@ import copy
 import enum
 import random
 from dataclasses import replace
+from pathlib import Path
 
 from common.traffic import Probe
 from edits import model, mutations, objects, routine, samples
@@ -119,10 +120,13 @@ def _generated(chance: random.Random, number: int, place: Place) -> tuple[list[V
     return versions, probes
 
 
-def generate(seed: int, number: int, place: Place) -> Edit:
+def generate(seed: int, number: int, place: Place, plugin: Path) -> Edit:
     """An edit of two versions pauses in one step, while its neighbors change."""
     chance, kind = random.Random(f"{seed} {number}"), kind_of(number)
-    versions, probes = samples.generate(chance, place) if kind is Kind.SAMPLES else _generated(chance, number, place)
+    if kind is Kind.SAMPLES:
+        versions, probes = samples.generate(chance, place, plugin)
+    else:
+        versions, probes = _generated(chance, number, place)
     versions.append(replace(versions[0], title="back"))
     if len(versions) == 3:
         pause = chance.randrange(3)

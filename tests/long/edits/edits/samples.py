@@ -1,11 +1,15 @@
 """Edits from one feature sample to another."""
 
 import functools
+import json
 import random
 import re
+import subprocess
+from pathlib import Path
 
 from common.traffic import Probe
 from edits.edit import GATEWAY, Place, Version
+from gateway_testing import manifests
 from gateway_testing.data import Json, substitute
 from gateway_testing.samples import features, probes, sites
 from gateway_testing.samples.cases import Case, Layout
@@ -13,6 +17,7 @@ from gateway_testing.samples.features import Feature, Step
 
 # Their responses depend on other requests, so the responses at rest predict nothing.
 STATEFUL = {"admission-control", "circuit-breaker", "health-check-passive", "rate-limit"}
+INVALID_FILE = "EGX-9102"
 SHORT_DURATION = re.compile(r"\ds|\d+ms")
 
 
@@ -22,7 +27,15 @@ def _usable() -> list[Feature]:
     return [each for each in features.load().values() if each.name not in STATEFUL and "Gateway" not in each.sample]
 
 
-def _cases(chance: random.Random) -> list[Case]:
+def _is_refused(case: Case, place: Place, plugin: Path) -> bool:
+    """Whether an object fails validation. The agent would keep its previous version, and delete nothing in its file."""
+    objects = manifests.text(sites.objects_of_case(case, place.name, place.port, place.variables))
+    command = [str(plugin), "analyze", "-f", "-", "-o", "json"]
+    report = json.loads(subprocess.run(command, input=objects, capture_output=True, text=True, check=False).stdout)
+    return any(finding["code"] == INVALID_FILE for finding in report.get("findings", []))
+
+
+def _cases(chance: random.Random, place: Place, plugin: Path) -> list[Case]:
     """A feature alone, and the same without its fields, or another feature, or both."""
     first = chance.choice(_usable())
     other = chance.choice(
@@ -34,6 +47,8 @@ def _cases(chance: random.Random) -> list[Case]:
         Case((first.name, other.name), Layout.TOGETHER),
     ]
     partner = chance.choice([case for case in partners if not case.conflicts()])
+    if partner.layout is Layout.TOGETHER and _is_refused(partner, place, plugin):
+        partner = Case((other.name,), Layout.ALONE)
     return chance.sample([Case((first.name,), Layout.ALONE), partner], 2)
 
 
@@ -95,8 +110,8 @@ def _version(case: Case, place: Place, probe_count: int) -> Version:
     return Version(listener, objects, [spread] * probe_count, tuple(errors), str(case))
 
 
-def generate(chance: random.Random, place: Place) -> tuple[list[Version], list[Probe]]:
+def generate(chance: random.Random, place: Place, plugin: Path) -> tuple[list[Version], list[Probe]]:
     """Two versions, and the probes of both."""
-    cases = _cases(chance)
+    cases = _cases(chance, place, plugin)
     found = _probes(cases, place, chance)
     return [_version(case, place, len(found)) for case in cases], found

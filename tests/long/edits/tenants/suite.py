@@ -52,7 +52,7 @@ class Sequences(Suite):
                 yield installation
             return
         with free_ports(objects.PORTS) as first_port:
-            cluster = Cluster(batch.setup.agent.with_name("kubectl-gateway"), first_port)
+            cluster = Cluster(batch.setup.plugin, first_port)
             try:
                 yield cluster
             finally:
