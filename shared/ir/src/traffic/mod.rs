@@ -78,6 +78,13 @@ impl ClusterTrafficFeatures {
         if mode == BackendHttp3Mode::Always && active_check.is_some_and(|check| check.grpc.is_some()) {
             return Some("a gRPC health check in mode Always");
         }
+        // When parallel requests reach the limit, Envoy 1.39 and 1.40 open no further QUIC connection, and requests time
+        // out. In mode Auto, they use TCP then. 0 is no limit.
+        let breaker = self.circuit_breaker.as_ref();
+        let request_limit = breaker.and_then(|breaker| breaker.max_requests_per_connection);
+        if mode == BackendHttp3Mode::Always && request_limit.is_some_and(|limit| limit > 0) {
+            return Some("`circuitBreaker.maxRequestsPerConnection` in mode Always");
+        }
         None
     }
 }

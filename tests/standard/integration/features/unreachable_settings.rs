@@ -852,6 +852,16 @@ fn http3_with_an_inherited_proxy_protocol_uses_tcp_and_is_a_warning() {
 }
 
 #[test]
+fn http3_with_a_limit_of_requests_per_connection_uses_tcp_only_in_mode_always() {
+    for (mode, limit, is_off) in [("Always", 200, true), ("Always", 0, false), ("Auto", 200, false)] {
+        let settings = format!("http3: {{mode: {mode}}}, circuitBreaker: {{maxRequestsPerConnection: {limit}}}");
+        let report = analyze("", &[of_route(&settings)]);
+        let is_reported = report.contains("HTTP/3 is off and requests use TCP");
+        assert_eq!(is_reported, is_off, "{settings}: {report}");
+    }
+}
+
+#[test]
 fn a_credential_that_a_later_filter_replaces_is_a_warning() {
     let secret =
         "{apiVersion: v1, kind: Secret, metadata: {name: token, namespace: shop}, stringData: {credential: s}}";
