@@ -51,9 +51,21 @@ class Outcome:
         for first, last in product(firsts, new):
             # Without an override in the new version, the page keeps its own status.
             from_redirect = first.facts if last.is_fetched_page else first.facts | {":status=200"}
-            if self.facts - last.facts <= from_redirect and all(map(OF_REDIRECT.match, self.facts ^ last.facts)):
+            facts = self._without_values_of_first_request(last)
+            if facts - last.facts <= from_redirect and all(map(OF_REDIRECT.match, facts ^ last.facts)):
                 return True
         return False
+
+    def _without_values_of_first_request(self, last: Outcome) -> Facts:
+        """A redirect keeps the headers of the first request. So one that both versions add has the values of both."""
+        facts = set(self.facts)
+        for earlier in self.attempts[0]:
+            name = earlier.partition("=")[0]
+            for later in last.facts:
+                both = f"{earlier},{later.removeprefix(f'{name}=')}"
+                if later.startswith(f"{name}=") and both in facts:
+                    facts = facts - {both} | {later}
+        return frozenset(facts)
 
     def before_rotations(self, rotations: dict[str, str]) -> Outcome:
         """The outcome with the first value of each credential that is replaced in place."""
