@@ -51,20 +51,28 @@ class Outcome:
         for first, last in product(firsts, new):
             # Without an override in the new version, the page keeps its own status.
             from_redirect = first.facts if last.is_fetched_page else first.facts | {":status=200"}
-            facts = self._without_values_of_first_request(last)
-            if facts - last.facts <= from_redirect and all(map(OF_REDIRECT.match, facts ^ last.facts)):
+            changed = {_at_backend(fact) for fact in self._without_first_request(first, last) ^ last.facts}
+            added = changed - set(map(_at_backend, last.facts))
+            if added <= from_redirect and all(map(OF_REDIRECT.match, changed)):
                 return True
         return False
 
-    def _without_values_of_first_request(self, last: Outcome) -> Facts:
-        """A redirect keeps the headers of the first request. So one that both versions add has the values of both."""
-        facts = set(self.facts)
-        for earlier in self.attempts[0]:
-            name = earlier.partition("=")[0]
-            for later in last.facts:
-                both = f"{earlier},{later.removeprefix(f'{name}=')}"
-                if later.startswith(f"{name}=") and both in facts:
-                    facts = facts - {both} | {later}
+    def _without_first_request(self, first: Outcome, last: Outcome) -> Facts:
+        """Its facts without what the `first` version mirrored, and without the headers that it left in the redirect."""
+        later = dict(fact.partition("=")[::2] for fact in last.facts)
+        facts = set()
+        for fact in self.facts:
+            name, _, value = fact.partition("=")
+            if name in later:
+                # A header that both versions add has the values of both.
+                earlier = _at_backend(f"{name}={value.removesuffix(f',{later[name]}')}")
+                is_added_twice = value.endswith(f",{later[name]}") and earlier in self.attempts[0]
+                facts.add(f"{name}={later[name]}" if is_added_twice else fact)
+                continue
+            is_mirrored = fact.startswith("mirror.") and fact in first.facts
+            is_kept_header = _at_backend(fact) in self.attempts[0] and name.partition(".")[2] not in BACKEND_FIELDS
+            if not is_mirrored and not is_kept_header:
+                facts.add(fact)
         return frozenset(facts)
 
     def before_rotations(self, rotations: dict[str, str]) -> Outcome:
@@ -75,6 +83,11 @@ class Outcome:
             return frozenset(name + sign + rotations.get(value, value) for name, sign, value in pairs)
 
         return Outcome(restored(self.facts), tuple(map(restored, self.attempts)))
+
+
+def _at_backend(fact: str) -> str:
+    """A mirror gets the same request as the backend."""
+    return re.sub(r"^mirror\.", "backend.", fact)
 
 
 def _headers(prefix: str, headers: dict[str, str]) -> set[str]:
