@@ -51,8 +51,9 @@ class Outcome:
         for first, last in product(firsts, new):
             # Without an override in the new version, the page keeps its own status.
             from_redirect = first.facts if last.is_fetched_page else first.facts | {":status=200"}
-            changed = {_at_backend(fact) for fact in self._without_first_request(first, last) ^ last.facts}
-            added = changed - set(map(_at_backend, last.facts))
+            facts = self._without_first_request(first, last)
+            added = set(map(_at_backend, facts - last.facts))
+            changed = map(_at_backend, facts ^ last.facts)
             if added <= from_redirect and all(map(OF_REDIRECT.match, changed)):
                 return True
         return False
