@@ -5,7 +5,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use gateway_tests::browser::{self, Browser};
-use gateway_tests::certificates::{CertAndKey, TestCa, secret};
+use gateway_tests::certificates::{CertAndKey, TestCa, config_map, secret};
 use gateway_tests::client::{Connection, TestResponse, get, loopback, raw};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::policies::{CLIENT_TRAFFIC_SPECS, referenced_objects};
@@ -237,6 +237,66 @@ headers: {{xForwardedClientCert: {{mode: SanitizeSet, certDetailsToAdd: [DNS]}}}
             "{why}: {response:?}"
         );
         assert!(port == unknown || response.is_err(), "{why}: {response:?}");
+    }
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
+}
+
+/// Each version refuses Eve for another reason: a revocation, her name, or her CA.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn client_that_every_version_refuses_is_refused_while_the_validation_changes() {
+    let ours = TestCa::new();
+    let former = TestCa::new();
+    let objects = referenced_objects(&ours, &["eve.example.com"]);
+    let former_ca = config_map("infra", "former", &former);
+    let port = ports::listener(0);
+    let gateway = GATEWAY
+        .replace("port: 8080", &format!("port: {port}"))
+        .replace("protocol: HTTP", HTTPS);
+    let route = http_route("all", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
+    let fixture = GatewayFixture::with_gateway(&gateway, &[&route, &objects, &former_ca]).await;
+    let policy = |validation: &str, version: usize| {
+        let set = format!("{{name: x-version, value: '{version}'}}");
+        format!(
+            "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: ClientTrafficPolicy\nmetadata: {{name: all, namespace: infra}}\n\
+             spec: {{targetRefs: [{{group: gateway.networking.k8s.io, kind: Gateway, name: edge}}], \
+             tls: {{clientValidation: {{{validation}}}}}, headers: {{earlyRequestHeaders: {{set: [{set}]}}}}}}"
+        )
+    };
+    let revoked = "caCertificateRefs: [{name: authority}], \
+                   crl: {refs: [{group: '', kind: ConfigMap, name: revoked, namespace: trust}]}";
+    let named = "caCertificateRefs: [{name: authority}], subjectAltNames: {dnsNames: [{value: bob.example.com}]}";
+    let of_former = "caCertificateRefs: [{group: '', kind: ConfigMap, name: former}]";
+    let request = get(URL);
+    let change_to = async |validation: &str, authority: &TestCa, version: usize| {
+        fixture.agent.write("validation.yaml", &[&policy(validation, version)]);
+        let bob = ours.client_with_certificate(&authority.certificate("bob.example.com"));
+        wait::until("the next version", async || {
+            let response = require_200(request.over_tls(port, bob.clone()).await)?;
+            match response.seen_header("x-version") {
+                Some(seen) if seen == version.to_string() => Ok(()),
+                seen => Err(format!("{seen:?}")),
+            }
+        })
+        .await;
+    };
+
+    change_to(named, &ours, 0).await;
+    let changes = async {
+        let cycle = [(revoked, &ours), (named, &ours), (of_former, &former), (named, &ours)];
+        for (index, (validation, authority)) in cycle.iter().cycle().take(12).enumerate() {
+            change_to(validation, authority, index + 1).await;
+        }
+    };
+    let eve = ours.client_with_certificate(&ours.certificate("eve.example.com"));
+    let knock = async || loop {
+        if let Ok(response) = request.over_tls(port, eve.clone()).await {
+            break response.seen_header("x-version");
+        }
+    };
+    tokio::select! {
+        () = changes => {}
+        version = knock() => panic!("version {version:?} admitted Eve"),
+        version = knock() => panic!("version {version:?} admitted Eve"),
     }
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }

@@ -9,7 +9,8 @@
 //! | The endpoints of a TCP or TLS route that only uses checked ones | Also its backends and the addresses in a Backend. Envoy then warms the cluster again, and keeps the old endpoints until it has checked the new ones |
 //! | An injected credential | Its header, and the backends that get it. It rotates in place, and no backend gets that of another |
 //! | An OIDC client secret | The client and its provider, likewise |
-//! | A certificate or CA | Nothing. Tools renew it unattended, so that must replace no cluster or listener |
+//! | A CA for clients | Whether it has a CRL, and its listeners' other checks of a client, if there are any. So no client passes with the old checks and the new CA. The CA and the CRL are renewed in place |
+//! | A certificate, or another CA | Nothing. Tools renew it unattended, so that must replace no cluster or listener |
 //! | A route configuration | The names that its listener's HTTP filters refer to |
 //! | A cluster or secret whose name is read | Nothing. It changes in place |
 //!
@@ -22,7 +23,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use rustc_hash::FxHashMap;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::owners::{ClusterOwner, can_be_rebuilt, cluster_owner, injecting_filter, is_credential};
+use super::owners::{ClusterOwner, can_be_rebuilt, cluster_owner, injecting_filter, is_client_ca, is_credential};
 use super::shapes::{self, FieldContent, NAME, VALUE, content_at, shaped_fields, text};
 use super::survey::secrets_of;
 use super::uses::{ALL_DESTINATIONS, NameUse, ResourceUses};
@@ -80,9 +81,37 @@ impl Meaning {
 }
 
 pub(super) fn secret_hash(secret: &Resource, uses: &ResourceUses, names: &WireNames) -> Option<NameHash> {
-    if names.keeps_all || !is_credential(&secret.name) || uses.is_read(&secret.name) {
-        return None;
+    if names.keeps_all || uses.is_read(&secret.name) {
+        None
+    } else if is_credential(&secret.name) {
+        Some(credential_hash(secret, uses, names))
+    } else if is_client_ca(&secret.name) {
+        client_ca_hash(secret, uses)
+    } else {
+        None
     }
+}
+
+/// `None` if a client only needs a certificate of the `ca`.
+fn client_ca_hash(ca: &Resource, uses: &ResourceUses) -> Option<NameHash> {
+    let mut checks: Option<Meaning> = None;
+    let validation = content_at(&ca.body, &[shapes::VALIDATION_CONTEXT])?;
+    for field in shaped_fields(validation, &[]) {
+        match field.number {
+            shapes::TRUSTED_CA => {}
+            shapes::CRL => checks.get_or_insert_default().add_hash(shapes::CRL.into()),
+            _ => checks.get_or_insert_default().add(field.whole),
+        }
+    }
+    for how in uses.of(&ca.name) {
+        if let NameUse::ClientChecks(hash) = how {
+            checks.get_or_insert_default().add_hash(hash);
+        }
+    }
+    checks.map(|checks| NameHash(checks.0))
+}
+
+fn credential_hash(secret: &Resource, uses: &ResourceUses, names: &WireNames) -> NameHash {
     let mut recipients: Option<Meaning> = None;
     for how in uses.of(&secret.name) {
         if let NameUse::OidcClient(client) = how {
@@ -96,7 +125,7 @@ pub(super) fn secret_hash(secret: &Resource, uses: &ResourceUses, names: &WireNa
         }
     }
     // If the recipients are unknown, other content may be for another server.
-    Some(NameHash(recipients.map_or(secret.version, |recipients| recipients.0)))
+    NameHash(recipients.map_or(secret.version, |recipients| recipients.0))
 }
 
 /// The hash for the route configuration of a connection manager, from its HTTP filters in the table and on the wire.

@@ -27,6 +27,7 @@ pub(super) enum ClusterOwner {
 const EXTENSION_POLICY: &str = "envoyextensionpolicy/";
 pub(super) const INJECTED_CREDENTIAL: &str = "credential_injector/credential/";
 const OIDC_CLIENT_SECRET: &str = "oauth2/client_secret/";
+const CLIENT_CA_SUFFIX: &str = "/ca.crt";
 
 const CLUSTER_PREFIXES: [(&str, ClusterOwner); 10] = [
     ("httproute/", ClusterOwner::Rule),
@@ -44,7 +45,8 @@ const CLUSTER_PREFIXES: [(&str, ClusterOwner); 10] = [
 /// Matches a part of every such name, so that most fields need no walk.
 static NAME_PARTS: LazyLock<Result<Regex, regex::Error>> = LazyLock::new(|| {
     let clusters = CLUSTER_PREFIXES.map(|(prefix, _)| prefix).join("|");
-    Regex::new(&[&clusters, INJECTED_CREDENTIAL, OIDC_CLIENT_SECRET].join("|"))
+    let client_ca = regex::escape(CLIENT_CA_SUFFIX);
+    Regex::new(&[&clusters, INJECTED_CREDENTIAL, OIDC_CLIENT_SECRET, &client_ca].join("|"))
 });
 
 /// What the cluster `name` is named after. `None` for a cluster of the fleet itself, of a URL, or from a patch or hook.
@@ -93,9 +95,14 @@ pub(super) fn is_credential(secret: &str) -> bool {
     secret.starts_with(INJECTED_CREDENTIAL) || secret.starts_with(OIDC_CLIENT_SECRET)
 }
 
+/// Whether `secret` is a CA that a listener verifies its clients with.
+pub(super) fn is_client_ca(secret: &str) -> bool {
+    secret.ends_with(CLIENT_CA_SUFFIX)
+}
+
 /// Whether `text` has the form of the name of a cluster or secret that can get a hash.
 pub(super) fn is_owned_name(text: &str) -> bool {
-    (cluster_owner(text).is_some() || is_credential(text)) && !text.contains(char::is_control)
+    (cluster_owner(text).is_some() || is_credential(text) || is_client_ca(text)) && !text.contains(char::is_control)
 }
 
 /// The texts at any depth of the `encoded` fields that may contain such a name.
@@ -115,10 +122,10 @@ fn add_texts<'e>(encoded: &'e [u8], depth: u32, texts: &mut Vec<&'e str>) {
     }
 }
 
-/// The words of a script or a configuration that are the name of a cluster, or the start of one.
-pub(super) fn cluster_words(text: &str) -> impl Iterator<Item = &str> {
+/// The words of a script or a configuration that are such a name, or the start of a cluster's.
+pub(super) fn name_words(text: &str) -> impl Iterator<Item = &str> {
     let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && !"/.-_".contains(letter));
-    words.filter(|word| owner_by_prefix(word).is_some())
+    words.filter(|word| owner_by_prefix(word).is_some() || is_owned_name(word))
 }
 
 #[cfg(test)]

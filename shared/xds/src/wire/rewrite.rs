@@ -251,6 +251,7 @@ impl<'n> WireRewriter<'n> {
             FieldContent::HttpFilter => self.nested(field, |this| this.message(content, shapes::HTTP_FILTER)),
             FieldContent::EnvoyGrpc => self.nested(field, |this| this.message(content, shapes::ENVOY_GRPC)),
             FieldContent::Oidc => self.nested(field, |this| this.message(content, shapes::OIDC)),
+            FieldContent::ClientChecks => self.nested(field, |this| this.message(content, shapes::CLIENT_CHECKS)),
             // No listener waits for one policy's key server. A request that comes before the keys downloads them itself.
             FieldContent::KeyFetch => self.nested(field, |this| {
                 prost::encoding::bool::encode(FAST_LISTENER, &true, &mut this.out);

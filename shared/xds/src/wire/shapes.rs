@@ -3,8 +3,8 @@
 //! The tables need only list what translation writes. A name in any other field counts as read, and so it stays as it is.
 
 use FieldContent::{
-    AccessLog, Any, ChoosesCluster, Cluster, ConnectionManager, Endpoints, EnvoyGrpc, FilterKey, HttpFilter, Items,
-    KeyFetch, Label, Message, Metadata, Oidc, Proxy, ReadsCluster, RouteConfig, Secret, Tracing,
+    AccessLog, Any, ChoosesCluster, ClientChecks, Cluster, ConnectionManager, Endpoints, EnvoyGrpc, FilterKey,
+    HttpFilter, Items, KeyFetch, Label, Message, Metadata, Oidc, Proxy, ReadsCluster, RouteConfig, Secret, Tracing,
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -30,6 +30,8 @@ pub(super) enum FieldContent {
     EnvoyGrpc,
     /// An `OAuth2Config`.
     Oidc,
+    /// The `CombinedCertificateValidationContext` of a filter chain.
+    ClientChecks,
     /// A `JwksAsyncFetch`.
     KeyFetch,
     AccessLog,
@@ -93,8 +95,35 @@ pub(super) const LISTENER: Shape = &[
 
 const FILTER_CHAIN: Shape = &[
     (3, "filters", Message(&[(4, "typed_config", Any(NETWORK_FILTERS))])),
+    (
+        6,
+        "transport_socket",
+        Message(&[(3, "typed_config", Any(CLIENT_SOCKETS))]),
+    ),
     (CHAIN_NAME, "name", Label),
 ];
+
+const CLIENT_SOCKETS: KnownTypes = &[
+    ("extensions.transport_sockets.tls.v3.DownstreamTlsContext", CLIENT_TLS),
+    (
+        "extensions.transport_sockets.quic.v3.QuicDownstreamTransport",
+        Message(&[(1, "downstream_tls_context", CLIENT_TLS)]),
+    ),
+];
+const CLIENT_TLS: FieldContent = Message(&[(1, "common_tls_context", Message(CLIENT_VALIDATION))]);
+const CLIENT_VALIDATION: Shape = &[
+    (7, "validation_context_sds_secret_config", SDS_SECRET),
+    (8, "combined_validation_context", ClientChecks),
+];
+/// The field number of `default_validation_context`: what a filter chain checks besides its CA.
+pub(super) const OWN_CHECKS: u32 = 1;
+pub(super) const CLIENT_CHECKS: Shape = &[(2, "validation_context_sds_secret_config", SDS_SECRET)];
+
+/// The field number of `Secret.validation_context`, and those of its `CertificateValidationContext`.
+pub(super) const VALIDATION_CONTEXT: u32 = 4;
+pub(super) const TRUSTED_CA: u32 = 1;
+pub(super) const CRL: u32 = 7;
+pub(super) const ACCEPTS_UNTRUSTED: u32 = 10;
 
 const NETWORK_FILTERS: KnownTypes = &[
     (
@@ -354,6 +383,7 @@ mod tests {
             HttpFilter => HTTP_FILTER,
             EnvoyGrpc => ENVOY_GRPC,
             Oidc => OIDC,
+            ClientChecks => CLIENT_CHECKS,
             Metadata => METADATA,
             Any(known) => return check_types(known),
             _ => return,

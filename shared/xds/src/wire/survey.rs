@@ -6,7 +6,7 @@ use rustc_hash::FxHashSet;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::items::EarlierItems;
-use super::owners::{cluster_words, is_extension_backend, is_owned_name, texts_with_names};
+use super::owners::{is_extension_backend, is_owned_name, name_words, texts_with_names};
 use super::search::{has_unlisted_extension, metadata_access, reads_cluster_metadata, reads_cluster_name};
 use super::shapes::{
     self, ClusterRole, FieldContent, NAME, Shape, VALUE, content_at, packed_part, shaped_fields, text,
@@ -71,8 +71,8 @@ impl UseChanges {
     /// Compares two versions of the text that changes the proxies' bootstrap.
     pub(super) fn compare_bootstraps(&mut self, old: &str, new: &str) {
         let read = |name: &str| ResourceUse::Name(name.to_owned(), NameUse::Read);
-        self.removed.extend(cluster_words(old).map(read));
-        self.added.extend(cluster_words(new).map(read));
+        self.removed.extend(name_words(old).map(read));
+        self.added.extend(name_words(new).map(read));
     }
 
     fn compare_messages(&mut self, site: Site<'_>, shape: Shape, old: &[u8], new: &[u8]) {
@@ -236,6 +236,7 @@ impl<'n> Walk<'n> {
                 }
             }
             Some(FieldContent::Oidc) => self.oidc(content),
+            Some(FieldContent::ClientChecks) => self.client_checks(content),
             Some(FieldContent::Any(known)) => {
                 let value = content_at(content, &[VALUE]).unwrap_or_default();
                 self.field(packed_part(content, known), whole, value);
@@ -296,6 +297,19 @@ impl<'n> Walk<'n> {
         }
     }
 
+    fn client_checks(&mut self, combined: &[u8]) {
+        let other_secrets = self.secrets.len();
+        self.message(combined, shapes::CLIENT_CHECKS);
+        let checks = content_at(combined, &[shapes::OWN_CHECKS]).unwrap_or_default();
+        // A chain that accepts untrusted clients admits the same ones with any CA.
+        if fields(checks).any(|field| field.number == shapes::ACCEPTS_UNTRUSTED) {
+            return;
+        }
+        for ca in self.secrets.split_off(other_secrets) {
+            self.add(&ca, NameUse::ClientChecks(xxh3_64(checks)));
+        }
+    }
+
     fn cluster(&mut self, name: &str, role: ClusterRole) {
         match (role, self.site.kind) {
             (ClusterRole::Requests, _) => self.destinations.push(name.to_owned()),
@@ -343,7 +357,7 @@ impl<'n> Walk<'n> {
             self.mention(text);
             if may_compute_names {
                 self.uses
-                    .extend(cluster_words(text).map(|word| ResourceUse::Prefix(word.to_owned())));
+                    .extend(name_words(text).map(|word| ResourceUse::Prefix(word.to_owned())));
             }
         }
     }

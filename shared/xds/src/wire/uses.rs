@@ -48,6 +48,8 @@ pub(super) enum NameUse {
     Datagrams(u64),
     /// The secret belongs to the OIDC client and provider with this hash.
     OidcClient(u64),
+    /// A filter chain verifies clients with the CA, and with the checks that have this hash.
+    ClientChecks(u64),
 }
 
 /// All uses in a fleet.

@@ -3,6 +3,7 @@
 use gateway_pipeline_tests::certificates::{TestCa, secret};
 use gateway_pipeline_tests::manifests::{GATEWAY, filter_ref, http_route, route_filter, service};
 use gateway_pipeline_tests::pipeline::Pipeline;
+use gateway_pipeline_tests::policies::referenced_objects;
 use gateway_pipeline_tests::wire;
 use gateway_xds::table::ResourceType::{Cluster, Endpoints, Listener, Route, Secret};
 use gateway_xds::table::{ResourceType, XdsResources};
@@ -118,6 +119,87 @@ fn injected_credential_is_renamed_for_another_backend_but_not_for_a_rotation_or_
         assert_ne!(name(&moved, Secret, "credential"), name(&first, Secret, "credential"));
         assert_ne!(name(&moved, user, prefix), name(&first, user, prefix));
     }
+}
+
+const CLIENT_CA: &str = "infra/policy/ca.crt";
+const HTTPS: &str = "protocol: HTTPS, tls: {certificateRefs: [{name: shop}]}";
+const CRL: &str = "crl: {refs: [{group: '', kind: ConfigMap, name: revoked, namespace: trust}]}";
+
+fn client_validation(checks: &str, more: &str) -> String {
+    let spec = format!("tls: {{clientValidation: {{caCertificateRefs: [{{name: authority}}], {checks}}}}}, {more}");
+    policy("ClientTrafficPolicy", "Gateway", &spec)
+}
+
+#[test]
+fn client_ca_is_renamed_for_other_checks_but_not_for_a_renewal() {
+    let old = referenced_objects(&TestCa::new(), &[]);
+    let renewed = referenced_objects(&TestCa::new(), &["eve.example.com"]);
+    let of_leaf = CRL.replace("refs:", "onlyVerifyLeafCertificate: true, refs:");
+    for protocol in ["", "http3: {}"] {
+        let mut fleet = Fleet::new();
+        let mut names = Vec::new();
+        for checks in [
+            "",
+            CRL,
+            &of_leaf,
+            "subjectAltNames: {dnsNames: [{value: ann.example.com}]}",
+            "subjectAltNames: {dnsNames: [{value: bob.example.com}]}",
+            "allowExpiredCertificate: true",
+        ] {
+            let policy = client_validation(checks, protocol);
+            let first = fleet.sent(&[&gateway(HTTPS), &policy, &old]);
+            let second = fleet.sent(&[&gateway(HTTPS), &policy, &renewed]);
+            assert_ne!(second.of(Secret), first.of(Secret), "{checks}");
+            assert_eq!(second.of(Listener), first.of(Listener), "{checks}");
+            let name = name(&first, Secret, CLIENT_CA);
+            assert!(!names.contains(&name), "{checks}");
+            names.push(name);
+        }
+        assert_eq!(names[0], CLIENT_CA);
+    }
+}
+
+#[test]
+fn client_ca_keeps_its_name_when_a_patch_refers_to_it_from_a_cluster() {
+    let message = "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext";
+    let reference = format!("validation_context_sds_secret_config: {{name: {CLIENT_CA}, sds_config: {{ads: {{}}}}}}");
+    let socket = format!("name: tls, typed_config: {{'@type': {message}, common_tls_context: {{{reference}}}}}");
+    let operation = format!("op: add, path: /transport_socket, value: {{{socket}}}");
+    let target = format!("type: {}, name: {OTHER_RULE}", Cluster.type_url());
+    let spec = format!("type: JSONPatch, jsonPatches: [{{{target}, operation: {{{operation}}}}}]");
+    let patch = policy("EnvoyPatchPolicy", "Gateway", &spec)
+        .replace("targetRefs: [", "targetRef: ")
+        .replace("edge}]", "edge}");
+    let objects = referenced_objects(&TestCa::new(), &[]);
+    let validation = client_validation(CRL, "");
+    let mut fleet = Fleet::new();
+    for (patch, has_hash) in [("", true), (patch.as_str(), false), ("", true)] {
+        let sent = fleet.sent(&[&gateway(HTTPS), &validation, &objects, patch]);
+        assert_eq!(name(&sent, Secret, CLIENT_CA).contains(HASH_MARK), has_hash);
+    }
+}
+
+#[test]
+fn policy_without_a_ca_does_not_change_the_ca_that_other_listeners_of_the_gateway_use() {
+    let frontend =
+        "tls: {frontend: {default: {validation: {caCertificateRefs: [{group: '', kind: Secret, name: authority}]}}}}";
+    let listeners = format!("  {frontend}\n  listeners:\n  - {{name: any, port: 443, {HTTPS}}}");
+    let gateway = gateway(HTTPS).replace("  listeners:", &listeners);
+    let spec = format!(
+        "tls: {{clientValidation: {{mode: RequireAny, subjectAltNames: {{dnsNames: [{{value: a.org}}]}}, {CRL}}}}}"
+    );
+    let policy = policy("ClientTrafficPolicy", "Gateway", &spec).replace("name: edge", "name: edge, sectionName: any");
+    let objects = referenced_objects(&TestCa::new(), &[]);
+    let mut fleet = Fleet::new();
+    let without = fleet.sent(&[&gateway, &objects]);
+    let with = fleet.sent(&[&gateway, &objects, &policy]);
+    let listener = |sent: &XdsResources, name| sent.of(Listener).get(name).unwrap().version;
+    assert_ne!(listener(&with, "infra/edge/any"), listener(&without, "infra/edge/any"));
+    assert_eq!(
+        listener(&with, "infra/edge/http"),
+        listener(&without, "infra/edge/http")
+    );
+    assert_eq!(with.of(Secret), without.of(Secret));
 }
 
 #[test]

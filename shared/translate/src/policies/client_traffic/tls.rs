@@ -114,6 +114,7 @@ fn apply_client_validation(
         namespace: &owner.namespace,
     };
     let Trusted { ca: ca_pem, unresolved } = ca_bundle(view, from, ca_certificate_refs)?;
+    let has_gateways_ca = ca_pem.is_empty() && config.ca_certificate.is_some();
     if !ca_pem.is_empty() {
         let name = format!("{owner}/{CA_KEY}");
         config.ca_certificate = Some(TlsCaCertificate {
@@ -135,6 +136,10 @@ fn apply_client_validation(
         Some(crl) => revocation_list(view, from, owner, crl)?,
         None => None,
     };
+    // Envoy gets a CRL as a part of its CA, which other listeners share here. A mode without a CA ignores the CRL.
+    if has_gateways_ca {
+        config.crl = None;
+    }
     Ok(unresolved.map(ca_certificates::ignored))
 }
 
