@@ -119,6 +119,12 @@ fn keep_stored_fields(kind: ObjectKind, existing: &Value, manifest: &mut Map<Str
 
     let written_metadata = manifest.get("metadata").unwrap_or(&Value::Null);
     let mut metadata = merge_keeping_omitted(existing_field("metadata"), written_metadata);
+    // Both are in one namespace, but a file of a standalone agent may omit `default`.
+    if existing.pointer("/metadata/namespace").is_none()
+        && let Some(metadata) = metadata.as_object_mut()
+    {
+        metadata.remove("namespace");
+    }
     if let Some(generation) = existing.pointer("/metadata/generation").and_then(Value::as_i64)
         && let Some(metadata) = metadata.as_object_mut()
     {
@@ -278,6 +284,15 @@ mod tests {
         let written = "ports: [{port: 80}]";
         assert!(changed_paths(slice, "ports: [{name: '', protocol: TCP, port: 80}]", written).is_empty());
         assert!(!changed_paths(slice, "ports: [{name: web, protocol: TCP, port: 80}]", written).is_empty());
+    }
+
+    #[test]
+    fn default_namespace_is_no_change_if_only_one_version_names_it() {
+        let header = "apiVersion: v1\nkind: ConfigMap";
+        let omitted = "metadata: {name: page}";
+        let named = "metadata: {name: page, namespace: default}";
+        assert_eq!(changed_paths(header, omitted, named), [""; 0]);
+        assert_eq!(changed_paths(header, named, omitted), [""; 0]);
     }
 
     #[test]
