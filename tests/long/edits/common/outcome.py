@@ -46,7 +46,7 @@ class Outcome:
     def is_redirected_between(self, old: set[Outcome], new: set[Outcome]) -> bool:
         """Whether the `old` version handled the request, and the `new` one its redirect, which Envoy routes again."""
         if not self.is_fetched_page:
-            return False
+            return any(self._is_redirect_answered_by_envoy(first, last) for first, last in product(old, new))
         firsts = [each for each in old if each.is_fetched_page and each.attempts[:-1] == self.attempts[:-1]]
         for first, last in product(firsts, new):
             # Without an override in the new version, the page keeps its own status.
@@ -57,6 +57,14 @@ class Outcome:
             if added <= from_redirect and all(map(OF_REDIRECT.match, changed)):
                 return True
         return False
+
+    def _is_redirect_answered_by_envoy(self, first: Outcome, last: Outcome) -> bool:
+        """Whether only the request of the `first` version reached a backend, because the `last` one forwards none."""
+        if not first.is_fetched_page or last.attempts or not self.attempts or self.attempts != first.attempts[:-1]:
+            return False
+        mirrored = {fact for fact in self.facts & first.facts if fact.startswith("mirror.")}
+        response = self.facts - self.attempts[-1] - mirrored - {f"attempts={len(self.attempts)}"}
+        return response == last.facts - {"attempts=0"}
 
     def _without_first_request(self, first: Outcome, last: Outcome) -> Facts:
         """Its facts without what the `first` version mirrored, and without the headers that it left in the redirect."""
