@@ -10,8 +10,10 @@ use gateway_tests::client::get;
 use gateway_tests::envoy::{Envoy, tuned_bootstrap};
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::policies::referenced_objects;
 use gateway_tests::{host_admin, ports, wait};
 
+use crate::client_traffic_policy::HTTPS;
 use crate::cluster_settings::tls_service;
 use crate::load_balancing::service_with_zones;
 use crate::trace::commands::run_plugin;
@@ -271,6 +273,34 @@ async fn envoy_starts_if_extra_arguments_have_the_flag_that_the_agent_would_add(
     let host = serving_host(&gateway_tests::envoy::binary(), settings, &cart, "").await;
     let info = admin_text(&host, "/server_info").await;
     assert!(info.contains("\"ignore_unknown_dynamic_fields\": true"), "{info}");
+}
+
+test_on_both_envoys!(hash_of_a_client_ca_is_only_in_the_label_name_hash);
+async fn hash_of_a_client_ca_is_only_in_the_label_name_hash(program: &Path) {
+    let authority = TestCa::new();
+    let gateway = GATEWAY
+        .replace("port: 8080", &format!("port: {}", ports::HTTP))
+        .replace("protocol: HTTP", HTTPS);
+    let validation = "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: ClientTrafficPolicy
+metadata: {name: edge, namespace: infra}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
+  tls: {clientValidation: {caCertificateRefs: [{name: authority}], subjectAltNames: {dnsNames: [{value: ann.test}]}}}";
+    let documents = [gateway.as_str(), validation, &referenced_objects(&authority, &[])];
+    let host = StandaloneAgent::start_without_field_search(AGENT, program, "", &documents);
+
+    let text = wait::until("the expiry of the CA", async || {
+        let text = host_admin::get(&host.state(), "/stats/prometheus").await?;
+        anyhow::ensure!(text.contains(r#"envoy_tls_certificate="infra/edge/ca.crt"#), "{text}");
+        Ok(text)
+    })
+    .await;
+    let of_ca: Vec<&str> = text.lines().filter(|line| line.contains("infra/edge/ca.crt")).collect();
+    for line in of_ca {
+        assert!(line.contains(r#"="infra/edge/ca.crt",name_hash=""#), "{line}");
+    }
+    assert!(!text.contains("ca_crt"), "{text}");
 }
 
 test_on_both_envoys!(dots_in_the_names_of_objects_stay_out_of_the_names_of_metrics);

@@ -18,9 +18,10 @@ const OMITTED_PREFIXES: [&str; 3] = [
 ];
 
 /// Tags for what changes with an edit. An old and a new resource differ in them, so their series stay apart.
-const HASH_TAGS: [(&str, &str); 3] = [
+const HASH_TAGS: [(&str, &str); 4] = [
     ("name_hash", r"^http\.[^.]+\.rds\.[^~]+(~+([~0-9a-f]+))\.\w+$"),
     ("name_hash", r"^sds\..+(~~([0-9a-f]{12}))\."),
+    ("name_hash", r"^listener\..+\.ssl\.certificate\..+(~~([0-9a-f]{12}))\."),
     // An inclusion list may keep the statistics of slots.
     (
         "filter_slot",
@@ -37,7 +38,7 @@ const PLAIN_NAME_TAGS: [(&str, &str); 7] = [
     ("envoy.xds_resource_name", r"^sds\.((.+?)(?:~~[0-9a-f]{12})?\.)\w+$"),
     (
         "envoy.tls_certificate",
-        r"^listener\..+?\.ssl\.certificate\.((.+)\.)\w+$",
+        r"^listener\..+?\.ssl\.certificate\.((.+?)(?:~~[0-9a-f]{12})?\.)\w+$",
     ),
     (
         "envoy.tls_certificate",
@@ -141,14 +142,14 @@ mod tests {
     #[test]
     fn default_tags_are_replaced_only_if_envoy_can_and_the_user_has_not_configured_them() {
         let default = edited(json!({}), true);
-        assert_eq!((tag_count(&default), &default[ALLOW_OVERRIDES]), (10, &json!(true)));
+        assert_eq!((tag_count(&default), &default[ALLOW_OVERRIDES]), (11, &json!(true)));
 
         let own_tag = json!({"tagName": "envoy.cluster_name", "regex": "(a)"});
         for (stats, has_tag_overrides, tags) in [
-            (json!({}), false, 3),
-            (json!({"use_all_default_tags": false}), true, 3),
-            (json!({"allowDefaultTagOverrides": false}), true, 3),
-            (json!({"stats_tags": [own_tag]}), true, 4),
+            (json!({}), false, 4),
+            (json!({"use_all_default_tags": false}), true, 4),
+            (json!({"allowDefaultTagOverrides": false}), true, 4),
+            (json!({"stats_tags": [own_tag]}), true, 5),
         ] {
             let stats = edited(stats, has_tag_overrides);
             assert_eq!((tag_count(&stats), stats.get(ALLOW_OVERRIDES)), (tags, None), "{stats}");

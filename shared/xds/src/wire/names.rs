@@ -11,7 +11,7 @@
 //! | An OIDC client secret | The client and its provider, likewise |
 //! | A CA for clients | Whether it has a CRL, and its listeners' other checks of a client, if there are any. So no client passes with the old checks and the new CA. The CA and the CRL are renewed in place |
 //! | A certificate, or another CA | Nothing. Tools renew it unattended, so that must replace no cluster or listener |
-//! | A route configuration | The names that its listener's HTTP filters refer to |
+//! | A route configuration | The names that its listener's HTTP filters refer to, and that of its CA for clients |
 //! | A cluster or secret whose name is read | Nothing. It changes in place |
 //!
 //! A name depends on no earlier version. So every replica chooses the same, also after a restart.
@@ -128,9 +128,13 @@ fn credential_hash(secret: &Resource, uses: &ResourceUses, names: &WireNames) ->
     NameHash(recipients.map_or(secret.version, |recipients| recipients.0))
 }
 
-/// The hash for the route configuration of a connection manager, from its HTTP filters in the table and on the wire.
-pub(super) fn route_config_hash(filters: &[u8], sent_filters: &[u8]) -> Option<NameHash> {
-    (filters != sent_filters).then(|| NameHash(xxh3_64(sent_filters)))
+/// The hash for the route configuration of a connection manager, from its HTTP filters in the table and on the wire,
+/// and from the CA of its filter chain.
+pub(super) fn route_config_hash(filters: &[u8], sent_filters: &[u8], client_ca: Option<NameHash>) -> Option<NameHash> {
+    match client_ca {
+        Some(NameHash(ca)) => Some(NameHash(xxh3_64_with_seed(sent_filters, ca))),
+        None => (filters != sent_filters).then(|| NameHash(xxh3_64(sent_filters))),
+    }
 }
 
 /// How `cluster` and its `endpoints` are sent. `names` must have the secrets already.

@@ -94,6 +94,10 @@ pub(super) struct WireRewriter<'n> {
     names: &'n WireNames,
     keeps_metadata: bool,
     out: Vec<u8>,
+    /// The hash in the last reference to a secret.
+    last_secret: Option<NameHash>,
+    /// The hash of the CA of the filter chain that is being written.
+    client_ca: Option<NameHash>,
     /// The hash for the route configuration of the connection manager that is being written.
     route_config: Option<NameHash>,
     route_configs: RouteConfigHashes,
@@ -105,6 +109,8 @@ impl<'n> WireRewriter<'n> {
             names,
             keeps_metadata,
             out: Vec::new(),
+            last_secret: None,
+            client_ca: None,
             route_config: None,
             route_configs: Vec::new(),
         }
@@ -244,7 +250,11 @@ impl<'n> WireRewriter<'n> {
         };
         let content = field.content;
         match part {
-            FieldContent::Message(shape) | FieldContent::Items(shape) | FieldContent::Proxy(shape) => {
+            FieldContent::Message(shape) | FieldContent::Items(shape) => {
+                self.nested(field, |this| this.message(content, shape));
+            }
+            FieldContent::Proxy(shape) => {
+                self.client_ca = self.client_ca_of(content, shape);
                 self.nested(field, |this| this.message(content, shape));
             }
             FieldContent::ConnectionManager => self.nested(field, |this| this.connection_manager(content)),
@@ -263,7 +273,12 @@ impl<'n> WireRewriter<'n> {
                 let naming = self.names.clusters.get(text(content));
                 self.name(field, naming.and_then(|naming| naming.cluster));
             }
-            FieldContent::Secret => self.name(field, self.names.secrets.get(text(content)).copied()),
+            FieldContent::Secret => {
+                let name = text(content_at(content, &[NAME]).unwrap_or_default());
+                let hash = self.names.secrets.get(name).copied();
+                self.last_secret = hash;
+                self.nested(field, |this| this.named_message(content, NAME, hash));
+            }
             FieldContent::RouteConfig => {
                 self.route_configs.push((text(content).into(), self.route_config));
                 self.name(field, self.route_config);
@@ -287,6 +302,16 @@ impl<'n> WireRewriter<'n> {
         }
     }
 
+    /// The hash of the CA of `chain`. That is the only secret that is rewritten in its transport socket.
+    fn client_ca_of(&self, chain: &[u8], shape: Shape) -> Option<NameHash> {
+        if self.names.secrets.is_empty() {
+            return None;
+        }
+        let mut socket = Self::new(self.names, self.keeps_metadata);
+        socket.field(shaped_fields(chain, shape).find(|field| field.number == shapes::CHAIN_SOCKET)?);
+        socket.last_secret
+    }
+
     fn connection_manager(&mut self, manager: &[u8]) {
         let mut filters = Vec::new();
         let mut sent_filters = Self::new(self.names, self.keeps_metadata);
@@ -296,7 +321,7 @@ impl<'n> WireRewriter<'n> {
                 sent_filters.field(field);
             }
         }
-        self.route_config = route_config_hash(&filters, &sent_filters.out);
+        self.route_config = route_config_hash(&filters, &sent_filters.out, self.client_ca);
         self.message(manager, shapes::CONNECTION_MANAGER);
     }
 

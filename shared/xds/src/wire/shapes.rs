@@ -42,7 +42,7 @@ pub(super) enum FieldContent {
     Endpoints,
     /// The name of a cluster.
     Cluster(ClusterRole),
-    /// The name of a secret.
+    /// An `SdsSecretConfig`.
     Secret,
     /// The name of a route configuration.
     RouteConfig,
@@ -82,6 +82,8 @@ pub(super) const FILTER_CHAINS: u32 = 3;
 pub(super) const LISTENER_FILTERS: u32 = 9;
 pub(super) const DEFAULT_CHAIN: u32 = 25;
 pub(super) const CHAIN_NAME: u32 = 7;
+/// The field number of `FilterChain.transport_socket`.
+pub(super) const CHAIN_SOCKET: u32 = 6;
 /// Its `address`, `udp_listener_config` and `enable_reuse_port`.
 const SOCKET_FIELDS: [u32; 3] = [ADDRESS, 18, 29];
 
@@ -96,7 +98,7 @@ pub(super) const LISTENER: Shape = &[
 const FILTER_CHAIN: Shape = &[
     (3, "filters", Message(&[(4, "typed_config", Any(NETWORK_FILTERS))])),
     (
-        6,
+        CHAIN_SOCKET,
         "transport_socket",
         Message(&[(3, "typed_config", Any(CLIENT_SOCKETS))]),
     ),
@@ -112,12 +114,12 @@ const CLIENT_SOCKETS: KnownTypes = &[
 ];
 const CLIENT_TLS: FieldContent = Message(&[(1, "common_tls_context", Message(CLIENT_VALIDATION))]);
 const CLIENT_VALIDATION: Shape = &[
-    (7, "validation_context_sds_secret_config", SDS_SECRET),
+    (7, "validation_context_sds_secret_config", Secret),
     (8, "combined_validation_context", ClientChecks),
 ];
 /// The field number of `default_validation_context`: what a filter chain checks besides its CA.
 pub(super) const OWN_CHECKS: u32 = 1;
-pub(super) const CLIENT_CHECKS: Shape = &[(2, "validation_context_sds_secret_config", SDS_SECRET)];
+pub(super) const CLIENT_CHECKS: Shape = &[(2, "validation_context_sds_secret_config", Secret)];
 
 /// The field number of `Secret.validation_context`, and those of its `CertificateValidationContext`.
 pub(super) const VALIDATION_CONTEXT: u32 = 4;
@@ -206,7 +208,6 @@ pub(super) const AUTHORITY: u32 = 2;
 pub(super) const ENVOY_GRPC: Shape = &[(1, "cluster_name", CALLED_CLUSTER), (AUTHORITY, "authority", Label)];
 const HTTP_URI: FieldContent = Message(&[(2, "cluster", CALLED_CLUSTER)]);
 const AUTHORIZER_URI: FieldContent = Message(&[(2, "cluster", Cluster(ClusterRole::TracedCalls))]);
-const SDS_SECRET: FieldContent = Message(&[(NAME, "name", Secret)]);
 
 const EXT_AUTH: Shape = &[
     (1, "grpc_service", GRPC_SERVICE),
@@ -219,11 +220,11 @@ const REMOTE_JWKS: Shape = &[(1, "http_uri", HTTP_URI), (3, "async_fetch", KeyFe
 pub(super) const OIDC_CLIENT: [[u32; 2]; 2] = [[1, 1], [3, 1]];
 pub(super) const OIDC: Shape = &[
     (1, "token_endpoint", HTTP_URI),
-    (3, "credentials", Message(&[(2, "token_secret", SDS_SECRET)])),
+    (3, "credentials", Message(&[(2, "token_secret", Secret)])),
 ];
 const CREDENTIAL: KnownTypes = &[(
     "extensions.http.injected_credentials.generic.v3.Generic",
-    Message(&[(1, "credential", SDS_SECRET)]),
+    Message(&[(1, "credential", Secret)]),
 )];
 
 pub(super) const ROUTE_CONFIGURATION: Shape = &[

@@ -6,7 +6,7 @@ use rustc_hash::FxHashSet;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::items::EarlierItems;
-use super::owners::{is_extension_backend, is_owned_name, name_words, texts_with_names};
+use super::owners::{is_client_ca, is_extension_backend, is_owned_name, name_words, texts_with_names};
 use super::search::{has_unlisted_extension, metadata_access, reads_cluster_metadata, reads_cluster_name};
 use super::shapes::{
     self, ClusterRole, FieldContent, NAME, Shape, VALUE, content_at, packed_part, shaped_fields, text,
@@ -21,6 +21,8 @@ use crate::telemetry::request_log::is_request_log;
 
 /// The path from an `EdsClusterConfig` to `ConfigSource.ads`.
 const ADS_SOURCE: [u32; 2] = [1, 3];
+/// The same from an `SdsSecretConfig`.
+const ADS_SECRET_SOURCE: [u32; 2] = [2, 3];
 
 /// The uses in the parts that have changed.
 #[derive(Debug, Default)]
@@ -243,7 +245,14 @@ impl<'n> Walk<'n> {
             }
             Some(FieldContent::Metadata) => self.message(&other_namespaces(content), shapes::METADATA),
             Some(FieldContent::Cluster(role)) => self.cluster(text(content), role),
-            Some(FieldContent::Secret) => self.secrets.push(text(content).to_owned()),
+            Some(FieldContent::Secret) => {
+                let name = content_at(content, &[NAME]).unwrap_or_default();
+                self.secrets.push(text(name).to_owned());
+                // Another source doesn't know the name with a hash.
+                if content_at(content, &ADS_SECRET_SOURCE).is_none() {
+                    self.unlisted(whole);
+                }
+            }
             Some(FieldContent::FilterKey) => self.filters.push(xxh3_64(content)),
             Some(FieldContent::ReadsCluster) => self.reads_cluster = true,
             Some(FieldContent::Tracing) => {
@@ -342,7 +351,9 @@ impl<'n> Walk<'n> {
     }
 
     fn mention(&mut self, text: &str) {
-        if is_owned_name(text) {
+        // A route can't refer to a CA. Its text must not rename one, which would drain the listener.
+        let is_mere_text = self.site.kind == ResourceType::Route && is_client_ca(text);
+        if is_owned_name(text) && !is_mere_text {
             self.add(text, NameUse::Read);
         }
     }

@@ -151,32 +151,58 @@ fn client_ca_is_renamed_for_other_checks_but_not_for_a_renewal() {
             let second = fleet.sent(&[&gateway(HTTPS), &policy, &renewed]);
             assert_ne!(second.of(Secret), first.of(Secret), "{checks}");
             assert_eq!(second.of(Listener), first.of(Listener), "{checks}");
-            let name = name(&first, Secret, CLIENT_CA);
-            assert!(!names.contains(&name), "{checks}");
-            names.push(name);
+            let ca = name(&first, Secret, CLIENT_CA);
+            assert!(!names.contains(&ca), "{checks}");
+            names.push(ca);
+            // A connection that passed the old checks must not get the new routes.
+            let routes = name(&first, Route, "");
+            assert_eq!(first.of(Route).len(), 1, "{checks}");
+            assert!(!names.contains(&routes), "{checks}");
+            names.push(routes);
         }
         assert_eq!(names[0], CLIENT_CA);
     }
 }
 
 #[test]
-fn client_ca_keeps_its_name_when_a_patch_refers_to_it_from_a_cluster() {
+fn client_ca_keeps_its_name_if_a_patch_gives_it_to_a_cluster_or_another_source_but_not_for_a_header() {
     let message = "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext";
     let reference = format!("validation_context_sds_secret_config: {{name: {CLIENT_CA}, sds_config: {{ads: {{}}}}}}");
     let socket = format!("name: tls, typed_config: {{'@type': {message}, common_tls_context: {{{reference}}}}}");
-    let operation = format!("op: add, path: /transport_socket, value: {{{socket}}}");
-    let target = format!("type: {}, name: {OTHER_RULE}", Cluster.type_url());
-    let spec = format!("type: JSONPatch, jsonPatches: [{{{target}, operation: {{{operation}}}}}]");
-    let patch = policy("EnvoyPatchPolicy", "Gateway", &spec)
-        .replace("targetRefs: [", "targetRef: ")
-        .replace("edge}]", "edge}");
+    let patch = |kind: ResourceType, name: &str, operation: &str| {
+        let target = format!("type: {}, name: {name}", kind.type_url());
+        let spec = format!("type: JSONPatch, jsonPatches: [{{{target}, operation: {{{operation}}}}}]");
+        policy("EnvoyPatchPolicy", "Gateway", &spec)
+            .replace("targetRefs: [", "targetRef: ")
+            .replace("edge}]", "edge}")
+    };
+    let of_cluster = patch(
+        Cluster,
+        OTHER_RULE,
+        &format!("op: add, path: /transport_socket, value: {{{socket}}}"),
+    );
+    let from_file = patch(
+        Listener,
+        "infra/edge/http",
+        "op: replace, jsonPath: '..validation_context_sds_secret_config.sds_config', \
+         value: {path_config_source: {path: /ca.yaml}}",
+    );
+    let header = format!("requestHeaderModifier: {{set: [{{name: x-ca, value: {CLIENT_CA}}}]}}");
+    let with_header = web("cart", &format!("{{type: RequestHeaderModifier, {header}}}"));
     let objects = referenced_objects(&TestCa::new(), &[]);
     let validation = client_validation(CRL, "");
     let mut fleet = Fleet::new();
-    for (patch, has_hash) in [("", true), (patch.as_str(), false), ("", true)] {
+    for (patch, has_hash) in [(&*of_cluster, false), ("", true), (&from_file, false)] {
         let sent = fleet.sent(&[&gateway(HTTPS), &validation, &objects, patch]);
-        assert_eq!(name(&sent, Secret, CLIENT_CA).contains(HASH_MARK), has_hash);
+        assert_eq!(name(&sent, Secret, CLIENT_CA).contains(HASH_MARK), has_hash, "{patch}");
     }
+
+    // `Fleet::write` would take the header's value for a reference.
+    fleet
+        .0
+        .write("team.yaml", &[&gateway(HTTPS), &validation, &objects, &with_header]);
+    let sent = &fleet.0.output().snapshots["infra/edge"].wire;
+    assert!(name(sent, Secret, CLIENT_CA).contains(HASH_MARK));
 }
 
 #[test]
