@@ -63,6 +63,14 @@ fn policy(kind: &str, target_kind: &str, spec: &str) -> String {
     )
 }
 
+fn patch(kind: ResourceType, name: &str, operation: &str) -> String {
+    let target = format!("type: {}, name: {name}", kind.type_url());
+    let spec = format!("type: JSONPatch, jsonPatches: [{{{target}, operation: {{{operation}}}}}]");
+    policy("EnvoyPatchPolicy", "Gateway", &spec)
+        .replace("targetRefs: [", "targetRef: ")
+        .replace("edge}]", "edge}")
+}
+
 fn gateway(listener: &str) -> String {
     GATEWAY.replace("protocol: HTTP", listener)
 }
@@ -169,13 +177,6 @@ fn client_ca_keeps_its_name_if_a_patch_gives_it_to_a_cluster_or_another_source_b
     let message = "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext";
     let reference = format!("validation_context_sds_secret_config: {{name: {CLIENT_CA}, sds_config: {{ads: {{}}}}}}");
     let socket = format!("name: tls, typed_config: {{'@type': {message}, common_tls_context: {{{reference}}}}}");
-    let patch = |kind: ResourceType, name: &str, operation: &str| {
-        let target = format!("type: {}, name: {name}", kind.type_url());
-        let spec = format!("type: JSONPatch, jsonPatches: [{{{target}, operation: {{{operation}}}}}]");
-        policy("EnvoyPatchPolicy", "Gateway", &spec)
-            .replace("targetRefs: [", "targetRef: ")
-            .replace("edge}]", "edge}")
-    };
     let of_cluster = patch(
         Cluster,
         OTHER_RULE,
@@ -592,11 +593,7 @@ fn cluster_of_a_patched_grpc_service_keeps_its_name_unless_the_service_has_an_au
         let config = format!("'@type': {message}, grpc_service: {{envoy_grpc: {{cluster_name: {RULE}{authority}}}}}");
         let path = "/default_filter_chain/filters/0/typed_config/http_filters/0";
         let operation = format!("op: add, path: {path}, value: {{name: mine, typed_config: {{{config}}}}}");
-        let target = format!("type: {}, name: infra/edge/http", Listener.type_url());
-        let spec = format!("type: JSONPatch, jsonPatches: [{{{target}, operation: {{{operation}}}}}]");
-        let patch = policy("EnvoyPatchPolicy", "Gateway", &spec)
-            .replace("targetRefs: [", "targetRef: ")
-            .replace("edge}]", "edge}");
+        let patch = patch(Listener, "infra/edge/http", &operation);
         let sent = fleet.sent(&[&web("cart", ""), &patch]);
         assert_eq!(wire::clusters_with_usual_names(&sent), expected, "{authority}");
     }
@@ -604,15 +601,7 @@ fn cluster_of_a_patched_grpc_service_keeps_its_name_unless_the_service_has_an_au
 
 #[test]
 fn patch_addresses_a_cluster_by_its_usual_name_and_may_refer_to_it_anywhere() {
-    let patch = |name: &str, operation: &str| {
-        let spec = format!(
-            "type: JSONPatch, jsonPatches: [{{type: {}, name: {name}, operation: {{op: add, {operation}}}}}]",
-            Cluster.type_url()
-        );
-        policy("EnvoyPatchPolicy", "Gateway", &spec)
-            .replace("targetRefs: [", "targetRef: ")
-            .replace("edge}]", "edge}")
-    };
+    let patch = |name: &str, operation: &str| patch(Cluster, name, &format!("op: add, {operation}"));
     let mut fleet = Fleet::new();
     let unpatched = name(&fleet.sent(&[&web("cart", "")]), Cluster, RULE);
     let patched = fleet.sent(&[&web("cart", ""), &patch(RULE, "path: /connect_timeout, value: 3s")]);
