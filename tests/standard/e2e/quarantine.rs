@@ -1,5 +1,7 @@
 //! An object that causes a NACK is quarantined, and the other routes on its port still get updates.
 
+use std::time::{Duration, Instant};
+
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, config_map, secret};
 use gateway_tests::client::get;
@@ -314,9 +316,7 @@ async fn policy_is_blamed_although_only_its_route_is_new_and_is_released_when_it
         .agent
         .expect_status("EnvoyExtensionPolicy", "shop/lab", refused)
         .await;
-    let resources = fixture.agent.translated().outcome.resources.clone();
-    let quarantined: Vec<_> = resources.fleet_versions().map(|(_, object)| object.kind()).collect();
-    assert_eq!(quarantined, ["EnvoyExtensionPolicy"]);
+    assert_eq!(quarantined_kinds(&fixture), ["EnvoyExtensionPolicy"]);
 
     let corrected = lua_policy("function envoy_on_request(handle) end");
     fixture.agent.write("lua.yaml", &[&corrected]);
@@ -375,6 +375,13 @@ async fn new_patch_loses_against_a_serving_route_and_is_released_when_the_route_
     expect_lab(&fixture, 418).await;
 }
 
+fn with_all_listener_sets(gateway: &str) -> String {
+    gateway.replace(
+        "  listeners:",
+        "  allowedListeners: {namespaces: {from: All}}\n  listeners:",
+    )
+}
+
 #[tokio::test]
 async fn gateway_that_admits_a_listener_set_with_a_rejected_policy_is_not_rolled_back() {
     let set = "apiVersion: gateway.networking.k8s.io/v1
@@ -398,19 +405,110 @@ spec:
     );
     expect_lab(&fixture, 200).await;
 
-    let gateway = GATEWAY.replace("8080", &fixture.port.to_string()).replace(
-        "  listeners:",
-        "  allowedListeners: {namespaces: {from: All}}\n  listeners:",
-    );
-    fixture.agent.write("objects.yaml", &[&gateway]);
+    let gateway = GATEWAY.replace("8080", &fixture.port.to_string());
+    fixture
+        .agent
+        .write("objects.yaml", &[&with_all_listener_sets(&gateway)]);
     let refused = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: Invalid}]}]";
     fixture
         .agent
         .expect_status("ClientTrafficPolicy", "shop/lab", refused)
         .await;
+    assert_eq!(quarantined_kinds(&fixture), ["ClientTrafficPolicy"]);
+}
+
+/// A ListenerSet on its own port, with a Route that Envoy rejects.
+fn tenant_with_a_mistake(fixture: &GatewayFixture) -> String {
+    let tenant = "apiVersion: gateway.networking.k8s.io/v1
+kind: ListenerSet
+metadata: {name: tenant, namespace: shop}
+spec: {parentRef: {name: edge, namespace: infra}, listeners: [{name: http, protocol: HTTP, port: OWN_PORT}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: tenant, namespace: shop}
+spec:
+  parentRefs: [{kind: ListenerSet, name: tenant}]
+  rules:
+  - filters: [{type: RequestHeaderModifier, requestHeaderModifier: {set: [{name: x-a, value: '%CEL(Typo{})%'}]}}]
+    backendRefs: [{name: cart, port: 80}]"
+        .replace("OWN_PORT", &ports::listener(1).to_string());
+    let cart = service("shop", "cart", &[("127.0.0.1", fixture.cart.port)]);
+    format!("{tenant}\n---\n{cart}")
+}
+
+fn quarantined_kinds(fixture: &GatewayFixture) -> Vec<String> {
     let resources = fixture.agent.translated().outcome.resources.clone();
-    let quarantined: Vec<_> = resources.fleet_versions().map(|(_, object)| object.kind()).collect();
-    assert_eq!(quarantined, ["ClientTrafficPolicy"]);
+    let kinds = resources.fleet_versions().map(|(_, object)| object.kind().to_owned());
+    kinds.collect()
+}
+
+#[tokio::test]
+async fn route_is_quarantined_while_its_gateway_evicts_a_tenant_with_a_mistake() {
+    let fixture = GatewayFixture::start(&[]).await;
+    let gateway = GATEWAY.replace("8080", &fixture.port.to_string());
+    let patch = virtual_host_patch("lab.example.com");
+    fixture
+        .agent
+        .write("objects.yaml", &[&with_all_listener_sets(&gateway), &patch]);
+    expect_lab(&fixture, 418).await;
+
+    // Only the previous Gateway admits the tenant.
+    let tenant = tenant_with_a_mistake(&fixture);
+    fixture
+        .agent
+        .write("objects.yaml", &[&gateway, &patch, &tenant, &simple_route("lab")]);
+    let refused = "parents: [{conditions: [{type: Accepted, status: 'False'}, {}]}]";
+    fixture.agent.expect_status("HTTPRoute", "shop/lab", refused).await;
+    assert_eq!(quarantined_kinds(&fixture), ["HTTPRoute"]);
+}
+
+#[tokio::test]
+async fn tenant_stays_in_the_quarantine_while_the_gateway_that_evicts_it_is_rolled_back() {
+    let fixture = GatewayFixture::start(&[]).await;
+    let gateway = GATEWAY.replace("8080", &fixture.port.to_string());
+    let tenant = tenant_with_a_mistake(&fixture);
+    let lab = simple_route("lab");
+    fixture
+        .agent
+        .write("objects.yaml", &[&with_all_listener_sets(&gateway), &tenant, &lab]);
+    expect_lab(&fixture, 200).await;
+    wait::until("the tenant's closed rule", async || {
+        let response = get("tenant.example.com/").send(ports::listener(1)).await?;
+        anyhow::ensure!(response.status == 500, "{response:?}");
+        Ok(())
+    })
+    .await;
+
+    let proxy = "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyProxy
+metadata: {name: typo, namespace: infra}
+spec:
+  telemetry:
+    accessLog:
+      settings: [{format: {type: Text, text: '%CEL(Typo{})%'}, sinks: [{type: File, file: {path: /dev/stdout}}]}]";
+    let parameters = "  infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: typo}}";
+    let rejected = gateway.replace("  listeners:", &format!("{parameters}\n  listeners:"));
+    fixture.agent.write("objects.yaml", &[&rejected, proxy, &tenant, &lab]);
+    wait::until("the previous Gateway and the closed rule", async || {
+        let report = fixture.agent.explain("Gateway", "infra", "edge").await.to_string();
+        let is_rolled_back = report.contains("still serving the previous version of Gateway infra/edge");
+        anyhow::ensure!(
+            is_rolled_back && quarantined_kinds(&fixture) == ["HTTPRoute"],
+            "{report}"
+        );
+        Ok(())
+    })
+    .await;
+
+    // Each change makes the agent decide the quarantine again.
+    fixture.agent.write("den.yaml", &[&simple_route("den")]);
+    let end = Instant::now() + Duration::from_secs(3);
+    while Instant::now() < end {
+        assert_eq!(quarantined_kinds(&fixture), ["HTTPRoute"]);
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    fixture.wait_for_success(&get("den.example.com/")).await;
 }
 
 /// A patch that sets `path` in the Envoy secret `name`.

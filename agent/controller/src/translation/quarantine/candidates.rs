@@ -223,7 +223,7 @@ impl FleetObjects<'_> {
 }
 
 /// The ListenerSets and Routes of the fleet `ir_key` in `outcome`, and its policies with a decision that `counts`.
-fn objects_of_fleet(
+pub(super) fn objects_of_fleet(
     outcome: &PipelineOutput,
     ir_key: &str,
     counts: fn(&PolicyDecision) -> bool,

@@ -149,6 +149,7 @@ impl CulpritSearch {
             names: all_resources(table)
                 .map(|(kind, resource)| resource_id(kind, &resource.name))
                 .collect(),
+            outsiders: Vec::new(),
             targets: BTreeSet::new(),
             is_serving_confirmed: self.is_accepted_confirmed,
             translator,
@@ -156,10 +157,11 @@ impl CulpritSearch {
             resources,
         };
         // The fleet didn't exist with the previous settings.
-        if selections.snapshot(&[], &Culprits::new()).is_err() {
+        if selections.remove_outsiders(&outcome).is_err() {
             selections
                 .candidates
                 .retain(|candidate| !is_setting(candidate.object.row()));
+            selections.remove_outsiders(&outcome)?;
         }
 
         let mut culprits = Culprits::new();
@@ -177,11 +179,15 @@ impl CulpritSearch {
             }
         }
         let blamed: BTreeSet<EntryId> = change.culprits.iter().map(QuarantinedObject::id).collect();
-        change.accepted = lifted
-            .iter()
-            .map(QuarantinedObject::id)
-            .filter(|id| !blamed.contains(id))
-            .collect();
+        let untried = selections.admitted_outsiders(&culprits)?;
+        for entry in lifted {
+            let is_untried = untried
+                .iter()
+                .any(|object| object.row() == entry.kind && object.key() == entry.key);
+            if !is_untried && !blamed.contains(&entry.id()) {
+                change.accepted.push(entry.id());
+            }
+        }
         Ok(change)
     }
 

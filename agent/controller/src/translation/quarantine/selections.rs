@@ -18,7 +18,7 @@ use gateway_xds::PlainName;
 use gateway_xds::table::{ResourceType, XdsResources};
 
 use super::bisection::{BlameOrder, ClosedPart, Culprits, SelectionJudge, ServingState};
-use super::candidates::CandidateObject;
+use super::candidates::{CandidateObject, objects_of_fleet};
 use super::entry::{QuarantinedObject, is_setting, replacement, spec_of};
 
 /// The type and the plain name of a resource.
@@ -80,6 +80,8 @@ pub(super) struct ProxyJudge<'s> {
     /// The resources that those become.
     pub(super) names: BTreeSet<ResourceId>,
     pub(super) candidates: Vec<CandidateObject>,
+    /// What [`Self::remove_outsiders`] has taken out of `resources`.
+    pub(super) outsiders: Vec<AnyObject>,
     /// The resources that the proxy rejects.
     pub(super) targets: BTreeSet<ResourceId>,
     pub(super) is_serving_confirmed: bool,
@@ -88,6 +90,47 @@ pub(super) struct ProxyJudge<'s> {
 impl ProxyJudge<'_> {
     /// The fleet's snapshot with only the `selected` candidates, of which `culprits` are closed.
     pub(super) fn snapshot(&self, selected: &[usize], culprits: &Culprits) -> Result<pipeline::Snapshot, NoResult> {
+        Ok(self.translator.run(self.selection(selected, culprits))?.1)
+    }
+
+    /// Removes the objects that are only in the fleet without the candidates, such as a tenant that the previous Gateway
+    /// admitted. They aren't in the `searched` translation, so their mistakes would hide the culprits.
+    pub(super) fn remove_outsiders(&mut self, searched: &PipelineOutput) -> Result<(), NoResult> {
+        let ir_key = self.translator.ir_key;
+        let mut seen = objects_of_fleet(searched, ir_key, |_| true);
+        loop {
+            let (bare, _) = self.translator.run(self.selection(&[], &Culprits::new()))?;
+            let mut outsiders = objects_of_fleet(&bare, ir_key, |_| true);
+            outsiders.retain(|id| !seen.contains(id));
+            if outsiders.is_empty() {
+                return Ok(());
+            }
+            // Another object may have lost against one of them, and take its place in the next round.
+            for (kind, key) in outsiders {
+                self.outsiders.extend(self.resources.get(kind.names().kind, &key));
+                self.resources.remove_key(kind.names().kind, &key);
+                seen.insert((kind, key));
+            }
+        }
+    }
+
+    /// The outsiders that are in the fleet when the `culprits` are closed. No trial has included them.
+    pub(super) fn admitted_outsiders(&self, culprits: &Culprits) -> Result<Vec<&AnyObject>, NoResult> {
+        if self.outsiders.is_empty() {
+            return Ok(Vec::new());
+        }
+        let all: Vec<usize> = (0..self.candidates.len()).collect();
+        let mut resources = self.selection(&all, culprits);
+        for outsider in &self.outsiders {
+            resources.insert(outsider.clone());
+        }
+        let (outcome, _) = self.translator.run(resources)?;
+        let in_fleet = objects_of_fleet(&outcome, self.translator.ir_key, |_| true);
+        let is_admitted = |outsider: &&AnyObject| in_fleet.contains(&(outsider.row(), outsider.key()));
+        Ok(self.outsiders.iter().filter(is_admitted).collect())
+    }
+
+    fn selection(&self, selected: &[usize], culprits: &Culprits) -> Resources {
         let selected: BTreeSet<&usize> = selected.iter().collect();
         let mut resources = self.resources.clone();
         for (index, candidate) in self.candidates.iter().enumerate() {
@@ -103,7 +146,7 @@ impl ProxyJudge<'_> {
                 (false, _) => resources.remove(&candidate.object),
             }
         }
-        Ok(self.translator.run(resources)?.1)
+        resources
     }
 
     /// Whether the proxy would accept the `targets` as they are in `table`. Without some objects they may have other
