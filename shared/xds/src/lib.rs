@@ -56,6 +56,7 @@ pub use telemetry::request_log;
 pub use telemetry::request_log::MISDIRECTED_ROUTE;
 #[doc(hidden)]
 pub use tls::downstream::requires_client_certificate;
+pub use tls::secrets::OIDC_SECRET_PREFIX;
 pub use translate::{DraftXds, TranslatedXds, ValidationCache, translate, translate_with_supplement};
 #[doc(hidden)]
 pub use url_clusters::url_clusters;

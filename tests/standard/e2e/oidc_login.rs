@@ -1,15 +1,21 @@
 //! Logins and tokens as real clients send them: URLs with a query, large tokens, and the Bearer scheme in any case.
 
 use std::net::Ipv4Addr;
+use std::path::Path;
+use std::time::Duration;
 
 use axum::Router;
 use axum::routing::post;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::{TestRequest, TestResponse, get};
+use gateway_tests::host::StandaloneAgent;
+use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::oidc::{ANN_TOKEN, JWKS};
+use gateway_tests::ports;
 use tokio::net::TcpListener;
 
 use crate::authentication::LOGIN_SECRETS;
-use crate::{GatewayFixture, route_with_security_policy};
+use crate::{GatewayFixture, policy, route_with_security_policy};
 
 /// The size of the largest cookie that browsers store.
 const MAX_COOKIE_BYTES: usize = 4096;
@@ -131,6 +137,45 @@ async fn oidc_login_with_a_token_larger_than_a_cookie_completes_by_default() {
         .wait_for_success(&get("page.example.com/").header("cookie", &session))
         .await;
     assert_eq!(response.seen_header("authorization"), Some(format!("Bearer {token}")));
+}
+
+test_on_both_envoys!(route_that_gets_an_oidc_client_under_traffic_fails_no_request);
+async fn route_that_gets_an_oidc_client_under_traffic_fails_no_request(program: &Path) {
+    let cart = EchoBackend::start("cart").await;
+    let port = ports::HTTP;
+    let mut documents = vec![
+        GATEWAY.replace("port: 8080", &format!("port: {port}")),
+        service("shop", "cart", &[("127.0.0.1", cart.port)]),
+        LOGIN_SECRETS.to_owned(),
+    ];
+    let names: Vec<String> = (0..10).map(|number| format!("r{number}")).collect();
+    for name in &names {
+        let spec = format!("  hostnames: [{name}.example.com]\n  rules: [{{backendRefs: [{{name: cart, port: 80}}]}}]");
+        documents.push(http_route(name, &spec));
+    }
+    let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
+    let host = StandaloneAgent::start(env!("CARGO_BIN_EXE_agent_under_test"), program, &documents);
+
+    // The first policy changes the listener too. The others change only its routes.
+    for name in &names {
+        let request = get(&format!("{name}.example.com/"));
+        request
+            .send_until(port, |response| response.status == 200, || host.log())
+            .await;
+        let next_status = async || loop {
+            let status = request.send(port).await.unwrap().status;
+            if status != 200 {
+                break status;
+            }
+        };
+        host.write(
+            &format!("{name}.yaml"),
+            &[&policy("SecurityPolicy", name, &oidc(1, ""))],
+        );
+        let statuses = async { tokio::join!(next_status(), next_status(), next_status()) };
+        let statuses = tokio::time::timeout(Duration::from_mins(1), statuses).await.unwrap();
+        assert_eq!(statuses, (302, 302, 302), "{name}");
+    }
 }
 
 #[tokio::test]

@@ -47,7 +47,7 @@ pub(crate) struct PushGate {
     outdated_routes: BTreeMap<Arc<str>, Hold>,
     /// Route configurations that the proxy lacks and that mention an unready cluster, each with the hold for that cluster.
     unready_routes: BTreeMap<Arc<str>, Hold>,
-    /// By name: the route configurations whose filters aren't in their slots yet, or the listeners that aren't preloaded.
+    /// By name: the route configurations whose filters aren't in their slots yet, and what isn't preloaded.
     pub(super) unprepared: BTreeMap<Arc<str>, Hold>,
 }
 

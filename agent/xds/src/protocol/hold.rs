@@ -49,7 +49,7 @@ pub enum HoldReason {
     ClusterPartRejected(Arc<str>, ResourceType),
     /// The proxy hasn't accepted this version of the listener's new route configuration.
     RoutesNotAcknowledged(Arc<str>),
-    /// The proxy hasn't requested the listener's new routes or secrets yet.
+    /// The proxy hasn't requested the new routes or secrets of a listener, or the new secrets of routes, yet.
     NotPreloaded,
     /// The proxy hasn't replied to new resources of this type, which a new cluster or filter chain may need.
     NewResourcesNotAcknowledged(ResourceType),

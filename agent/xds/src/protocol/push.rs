@@ -159,10 +159,13 @@ impl XdsStream {
         gate.departed = self.departed.of(kind);
         if kind == ResourceType::Route {
             gate.unprepared.clone_from(self.slots.holds());
+            if self.supports_preload {
+                gate.unprepared.extend(self.preload.route_holds(&self.proxy, snapshot));
+            }
         } else if kind == ResourceType::Listener {
             gate.updates = self.metadata.hold(&self.proxy, now).or(gate.updates);
             if self.supports_preload {
-                gate.unprepared = self.preload.holds(&self.proxy, snapshot);
+                gate.unprepared = self.preload.listener_holds(&self.proxy, snapshot);
             }
         }
         gate

@@ -14,7 +14,7 @@ use gateway_xds::message::decode::{WireValue, is_message, values};
 pub(super) const SEARCHES: usize = 16;
 
 /// Messages nest about a dozen levels deep in what Envoy is sent; deeper "messages" are text that happens to parse.
-const MAX_DEPTH: u32 = 48;
+pub(super) const MAX_DEPTH: u32 = 48;
 
 /// The names in `body` that `known` recognises, sorted, each once.
 pub fn mentioned(body: &[u8], known: impl Fn(&str) -> Option<Arc<str>>) -> Vec<Arc<str>> {

@@ -232,8 +232,7 @@ impl XdsStream {
 
     /// Whether the proxy has yet to get the preload listener, or to reply to it.
     pub(crate) fn is_preloading(&self) -> bool {
-        let listeners = self.proxy.types.get(&ResourceType::Listener);
-        let mut holds = listeners.into_iter().flat_map(|state| state.held.values());
+        let mut holds = self.proxy.types.values().flat_map(|state| state.held.values());
         self.preload.awaits_reply() || holds.any(|hold| hold.because == HoldReason::NotPreloaded)
     }
 

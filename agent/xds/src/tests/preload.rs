@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use envoy_types::pb::envoy::config::core::v3::ConfigSource;
 use envoy_types::pb::envoy::config::listener::v3 as listener;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3 as hcm;
-use gateway_xds::message::encode::encode;
+use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::SdsSecretConfig;
+use gateway_xds::message::encode::{encode, put_field};
 use gateway_xds::table::{Resource, XdsResources};
 
 use crate::fake_envoy::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, Secret, table};
@@ -92,6 +94,60 @@ fn changed_listener_is_sent_only_after_its_new_routes_are_accepted() {
 
     assert_eq!(proxy.publish_table(listener_with("new", "good")), ["route +new"]);
     assert_eq!(proxy.ack(Route), ["listener +l", PRELOAD_REMOVAL]);
+}
+
+const CLIENT_SECRET: &str = "oauth2/client_secret/login";
+
+/// [`listener_with`] the routes `old`, which refer to an OIDC client's secret.
+fn with_oidc_client(content: &str) -> XdsResources {
+    let reference = SdsSecretConfig {
+        name: CLIENT_SECRET.to_owned(),
+        sds_config: Some(ConfigSource::default()),
+    };
+    let mut routes = Vec::new();
+    put_field(&mut routes, 1, content.as_bytes());
+    put_field(&mut routes, 2, &encode(&reference));
+    let mut resources = listener_with("old", content);
+    resources.of_mut(Route).insert(Arc::new(Resource::new("old", routes)));
+    let secret = Resource::new(CLIENT_SECRET, encode(&reference));
+    resources.of_mut(Secret).insert(Arc::new(secret));
+    resources
+}
+
+#[test]
+fn routes_with_a_new_oidc_client_are_sent_only_after_its_secret_is_accepted() {
+    let mut proxy = serving();
+    proxy.ack_all();
+    assert_eq!(proxy.publish_table(with_oidc_client("2")), [PRELOAD]);
+    let secret = format!("secret +{CLIENT_SECRET}");
+    assert_eq!(proxy.subscribe(Secret, &[CLIENT_SECRET]), [secret]);
+    assert_eq!(proxy.publish_table(with_oidc_client("3")), NONE);
+    assert_eq!(proxy.ack(Listener), NONE);
+    assert_eq!(proxy.ack(Secret), ["route +old", PRELOAD_REMOVAL]);
+
+    proxy.ack_all();
+    assert_eq!(proxy.publish_table(with_oidc_client("4")), ["route +old"]);
+}
+
+#[test]
+fn routes_with_a_new_oidc_client_are_sent_directly_if_the_preload_listener_is_rejected() {
+    let mut proxy = serving();
+    proxy.ack_all();
+    assert_eq!(proxy.publish_table(with_oidc_client("2")), [PRELOAD]);
+    assert_eq!(proxy.nack(Listener, "unknown filter"), ["route +old", PRELOAD_REMOVAL]);
+}
+
+#[test]
+fn proxy_starts_although_routes_with_a_new_oidc_client_wait_for_a_cluster() {
+    let mut proxy = starting();
+    proxy.subscribe(Cluster, &[]);
+    proxy.ack(Cluster);
+    proxy.wait(HOLD_LIMIT / 2);
+    let mut resources = with_oidc_client("slow");
+    *resources.of_mut(Cluster) = table(&["cluster slow 1"]).of(Cluster).clone();
+    assert_eq!(proxy.publish_table(resources), ["cluster +slow"]);
+    assert_eq!(proxy.ack(Route), NONE);
+    assert_eq!(proxy.wait(HOLD_LIMIT / 2), [PRELOAD_REMOVAL, PRELOAD]);
 }
 
 #[test]

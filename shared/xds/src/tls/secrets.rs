@@ -83,14 +83,17 @@ pub(crate) fn credential(source: &CredentialInjection) -> Secret {
     generic(credential_name(source), source.credential.as_slice())
 }
 
+/// How the names of an OIDC filter's secrets begin.
+pub const OIDC_SECRET_PREFIX: &str = "oauth2/";
+
 /// The name of an OIDC filter's client secret.
 pub(crate) fn oidc_client_secret_name(source: &Oidc) -> String {
-    format!("oauth2/client_secret/{}", source.name)
+    format!("{OIDC_SECRET_PREFIX}client_secret/{}", source.name)
 }
 
 /// The name of the secret that signs an OIDC filter's cookies.
 pub(crate) fn oidc_hmac_secret_name(source: &Oidc) -> String {
-    format!("oauth2/hmac_secret/{}", source.name)
+    format!("{OIDC_SECRET_PREFIX}hmac_secret/{}", source.name)
 }
 
 /// Both secrets of an OIDC filter.

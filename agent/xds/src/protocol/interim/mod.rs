@@ -15,6 +15,7 @@ use gateway_xds::table::{Resource, ResourceType};
 use self::parts::{Parts, SlotReadiness, named_slots};
 use crate::cache::ServedSnapshot;
 use crate::protocol::gate::PushGate;
+use crate::protocol::hold::HoldReason;
 use crate::protocol::proxy::ProxyState;
 use crate::protocol::slots::state::ProxySlots;
 
@@ -74,7 +75,10 @@ impl Interim {
         let in_flight = state.sent_times();
 
         for name in state.held.keys() {
-            let lacks_preload = kind == ResourceType::Listener && gate.unprepared.contains_key(name);
+            let lacks_preload = gate
+                .unprepared
+                .get(name)
+                .is_some_and(|hold| kind == ResourceType::Listener || hold.because == HoldReason::NotPreloaded);
             if lacks_preload || in_flight.contains_key(&**name) || state.requested.contains(name) {
                 continue;
             }

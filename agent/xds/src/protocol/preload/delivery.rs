@@ -1,4 +1,4 @@
-//! Decides when a proxy gets the preload listener, and which listeners wait for it.
+//! Decides when a proxy gets the preload listener, and which listeners and routes wait for it.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -6,7 +6,8 @@ use std::time::Instant;
 
 use gateway_xds::table::{Resource, ResourceType};
 
-use super::listener::{NAME, PreloadChain, preload_chain, preload_listener};
+use super::listener::{NAME, PreloadChain, empty_preload_listener, preload_chain, preload_listener};
+use super::secrets::{SecretReferences, added_secrets};
 use crate::cache::ServedSnapshot;
 use crate::protocol::filter_chain::{chains_beyond, is_udp};
 use crate::protocol::gate::BUSY_LIMIT;
@@ -23,6 +24,8 @@ pub(crate) struct Preload {
     deadline: Option<Instant>,
     /// A cache of what the snapshot's listeners need, by their names and the versions that the proxy has.
     requests: BTreeMap<(Arc<str>, Option<u64>), ListenerRequests>,
+    /// The same for the secrets that its route configurations add.
+    added_secrets: BTreeMap<(Arc<str>, u64), SecretReferences>,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -33,8 +36,16 @@ enum PreloadPhase {
     BeforeStart,
     /// The empty preload listener has kept the proxy from starting since then.
     DelayingStart(Instant),
-    /// It stands in for these versions of listeners. It has none if it is from an earlier stream.
-    Loading(BTreeMap<Arc<str>, u64>),
+    Loading(Preloaded),
+}
+
+/// What the preload listener stands in for. That is nothing if it is from an earlier stream.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Preloaded {
+    /// The versions of listeners.
+    listeners: BTreeMap<Arc<str>, u64>,
+    /// The secrets of routes.
+    secrets: BTreeSet<Arc<str>>,
 }
 
 /// The routes and secrets of the changed filter chains of a listener.
@@ -71,23 +82,24 @@ impl Preload {
         self.in_flight.take_if(|sent| sent == nonce).is_some()
     }
 
-    /// Sends the preload listener again, and holds the listeners that wait for it.
+    /// Sends the preload listener again, and holds what waits for it.
     pub(crate) fn repeat(&mut self) {
-        if let PreloadPhase::Loading(versions) = &mut self.phase {
-            versions.clear();
+        if let PreloadPhase::Loading(preloaded) = &mut self.phase {
+            *preloaded = Preloaded::default();
         }
     }
 
     /// Call it for each new snapshot.
     pub(crate) fn forget_requests(&mut self) {
         self.requests.clear();
+        self.added_secrets.clear();
     }
 
     /// Reads from the `versions` of the listeners that the proxy connects with whether it is starting.
     pub(crate) fn note_reported_listeners(&mut self, versions: &HashMap<String, String>) {
         self.phase = match versions.get(NAME) {
-            Some(version) if *version == preload_listener(Vec::new()).version_info() => PreloadPhase::BeforeStart,
-            Some(_) => PreloadPhase::Loading(BTreeMap::new()),
+            Some(version) if *version == empty_preload_listener().version_info() => PreloadPhase::BeforeStart,
+            Some(_) => PreloadPhase::Loading(Preloaded::default()),
             None if versions.is_empty() => PreloadPhase::BeforeStart,
             None => PreloadPhase::Absent,
         };
@@ -99,10 +111,10 @@ impl Preload {
             return None;
         }
         self.phase = PreloadPhase::DelayingStart(now);
-        Some(PreloadChange::Set(preload_listener(Vec::new())))
+        Some(PreloadChange::Set(empty_preload_listener()))
     }
 
-    /// The change that the held listeners need, if any.
+    /// The change that the held listeners and routes need, if any.
     pub(crate) fn next_change(&mut self, proxy: &ProxyState, now: Instant) -> Option<PreloadChange> {
         let snapshot = proxy.snapshot.as_ref()?;
         self.deadline = None;
@@ -115,7 +127,8 @@ impl Preload {
 
         let listeners = proxy.types.get(&ResourceType::Listener)?;
         let waiting = self.listeners_to_preload(listeners, snapshot);
-        if waiting.is_empty() {
+        let secrets = self.secrets_to_preload(proxy, snapshot);
+        if waiting.is_empty() && secrets.is_empty() {
             let was_absent = std::mem::take(&mut self.phase) == PreloadPhase::Absent;
             return if was_absent { None } else { Some(PreloadChange::Remove) };
         }
@@ -123,7 +136,10 @@ impl Preload {
         let versions = waiting
             .iter()
             .map(|listener| (Arc::clone(&listener.name), listener.version));
-        let phase = PreloadPhase::Loading(versions.collect());
+        let phase = PreloadPhase::Loading(Preloaded {
+            listeners: versions.collect(),
+            secrets: secrets.keys().cloned().collect(),
+        });
         // Envoy would build and discard the chains of each version that waits in its connection.
         let is_busy = self.awaits_reply() && matches!(self.phase, PreloadPhase::Loading(_));
         if phase == self.phase || is_busy {
@@ -135,16 +151,16 @@ impl Preload {
             let of_listener = preload_chains(listeners, listener, snapshot);
             chains.extend(of_listener.into_iter().map(|preloaded| preloaded.chain));
         }
-        Some(PreloadChange::Set(preload_listener(chains)))
+        Some(PreloadChange::Set(preload_listener(chains, secrets)))
     }
 
     /// The holds on the changed listeners that need a route configuration or secret which the proxy may not keep for them.
-    pub(crate) fn holds(&mut self, proxy: &ProxyState, snapshot: &ServedSnapshot) -> BTreeMap<Arc<str>, Hold> {
+    pub(crate) fn listener_holds(&mut self, proxy: &ProxyState, snapshot: &ServedSnapshot) -> BTreeMap<Arc<str>, Hold> {
         let mut holds = BTreeMap::new();
         let Some(listeners) = proxy.types.get(&ResourceType::Listener) else {
             return holds;
         };
-        if matches!(self.phase, PreloadPhase::BeforeStart | PreloadPhase::DelayingStart(_)) {
+        if self.is_starting() {
             return holds;
         }
 
@@ -175,19 +191,79 @@ impl Preload {
         holds
     }
 
+    /// The holds on the changed route configurations whose new secrets the proxy hasn't requested for them.
+    pub(crate) fn route_holds(&mut self, proxy: &ProxyState, snapshot: &ServedSnapshot) -> BTreeMap<Arc<str>, Hold> {
+        let mut holds = BTreeMap::new();
+        let Some(routes) = proxy.types.get(&ResourceType::Route) else {
+            return holds;
+        };
+        if self.is_starting() || !proxy.types.contains_key(&ResourceType::Listener) {
+            return holds;
+        }
+        for name in &routes.dirty {
+            let added = self.secrets_added_by(name, routes, snapshot);
+            let is_loaded = |secret| self.loaded().is_some_and(|loaded| loaded.secrets.contains(secret));
+            if !added.keys().all(is_loaded) {
+                holds.insert(Arc::clone(name), Hold::on_update(HoldReason::NotPreloaded, None));
+            }
+        }
+        holds
+    }
+
+    const fn is_starting(&self) -> bool {
+        matches!(self.phase, PreloadPhase::BeforeStart | PreloadPhase::DelayingStart(_))
+    }
+
+    /// What the preload listener stands in for, if the proxy has replied to it.
+    const fn loaded(&self) -> Option<&Preloaded> {
+        match &self.phase {
+            PreloadPhase::Loading(preloaded) if !self.awaits_reply() => Some(preloaded),
+            _ => None,
+        }
+    }
+
     /// Whether the proxy has replied to a preload listener for this version of `listener`.
     fn has_loaded(&self, listener: &Resource) -> bool {
-        let PreloadPhase::Loading(versions) = &self.phase else {
-            return false;
+        let version = self.loaded().and_then(|loaded| loaded.listeners.get(&listener.name));
+        version == Some(&listener.version)
+    }
+
+    /// The secrets that the snapshot adds to the route configuration `name`. There are none if the proxy lacks it, because
+    /// its listener waits for them then.
+    fn secrets_added_by(&mut self, name: &Arc<str>, routes: &TypeState, snapshot: &ServedSnapshot) -> SecretReferences {
+        let wanted = snapshot.table.of(ResourceType::Route).get(name);
+        let (Some(wanted), Some(version)) = (wanted, routes.known.version(name)) else {
+            return SecretReferences::new();
         };
-        !self.awaits_reply() && versions.get(&listener.name) == Some(&listener.version)
+        if version == wanted.version {
+            return SecretReferences::new();
+        }
+        let older = routes.known.sent(name).map_or(&[][..], |older| &older.body);
+        let secrets = snapshot.table.of(ResourceType::Secret);
+        let cached = self.added_secrets.entry((Arc::clone(name), version));
+        cached.or_insert_with(|| added_secrets(wanted, older, secrets)).clone()
+    }
+
+    /// The new secrets of the held route configurations. The proxy keeps them only while something refers to them.
+    fn secrets_to_preload(&mut self, proxy: &ProxyState, snapshot: &ServedSnapshot) -> SecretReferences {
+        let mut secrets = SecretReferences::new();
+        // A starting proxy opens its ports only when the preload listener is gone.
+        if let Some(routes) = proxy.types.get(&ResourceType::Route)
+            && !self.is_starting()
+        {
+            for name in routes.held.keys() {
+                secrets.extend(self.secrets_added_by(name, routes, snapshot));
+            }
+        }
+        secrets
     }
 
     /// The held listeners that wait for the preload listener, or for what that has requested for them.
     fn listeners_to_preload(&self, listeners: &TypeState, snapshot: &ServedSnapshot) -> Vec<Arc<Resource>> {
         let mut waiting = Vec::new();
         for (name, hold) in &listeners.held {
-            let is_loading = matches!(&self.phase, PreloadPhase::Loading(versions) if versions.contains_key(name));
+            let is_loading =
+                matches!(&self.phase, PreloadPhase::Loading(loading) if loading.listeners.contains_key(name));
             if is_loading || hold.because == HoldReason::NotPreloaded {
                 waiting.extend(snapshot.table.of(ResourceType::Listener).get(name).cloned());
             }

@@ -5,11 +5,14 @@ use std::sync::Arc;
 use envoy_types::pb::envoy::config::core::v3::config_source::ConfigSourceSpecifier;
 use envoy_types::pb::envoy::config::core::v3::socket_address::PortSpecifier;
 use envoy_types::pb::envoy::config::core::v3::{
-    Address, AggregatedConfigSource, ApiVersion, ConfigSource, SocketAddress, address,
+    Address, AggregatedConfigSource, ApiVersion, ConfigSource, SocketAddress, TypedExtensionConfig, address,
 };
 use envoy_types::pb::envoy::config::listener::v3::{Filter, FilterChain, Listener};
+use envoy_types::pb::envoy::extensions::filters::http::credential_injector::v3::CredentialInjector;
 use envoy_types::pb::envoy::extensions::filters::http::router::v3::Router;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3 as hcm;
+use envoy_types::pb::envoy::extensions::http::injected_credentials::generic::v3::Generic;
+use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::SdsSecretConfig;
 use envoy_types::pb::google::protobuf::{BoolValue, Duration as ProtoDuration};
 use gateway_xds::message::encode::{encode, pack};
 use gateway_xds::table::{Resource, ResourceType};
@@ -18,6 +21,7 @@ use hcm::scoped_routes::scope_key_builder::{FragmentBuilder, fragment_builder};
 use hcm::scoped_routes::{ConfigSpecifier, ScopeKeyBuilder};
 use prost::Message as _;
 
+use super::secrets::SecretReferences;
 use crate::cache::ServedSnapshot;
 use crate::protocol::filter_chain::{manager_filter, manager_with_rds, with_distinct_matches};
 use crate::protocol::references::mentioned;
@@ -64,15 +68,22 @@ pub(super) fn preload_chain(encoded: &[u8], has_secrets: bool, snapshot: &Served
     (!requests.is_empty()).then_some(PreloadChain { chain, requests })
 }
 
-pub(super) fn preload_listener(chains: Vec<FilterChain>) -> Resource {
+/// The preload listener of a starting proxy.
+pub(super) fn empty_preload_listener() -> Resource {
+    preload_listener(Vec::new(), SecretReferences::new())
+}
+
+/// The preload listener that requests what the `chains` do, and the `secrets` of routes.
+pub(super) fn preload_listener(chains: Vec<FilterChain>, secrets: SecretReferences) -> Resource {
     // An address for documentation (RFC 5737), which no real listener has.
     let unused_address = SocketAddress {
         address: "192.0.2.0".to_owned(),
         port_specifier: Some(PortSpecifier::PortValue(1)),
         ..SocketAddress::default()
     };
+    let readers = secrets.into_values().map(secret_reader).collect();
     let never_warm = FilterChain {
-        filters: vec![minimal_manager(NAME.to_owned(), Some(unanswered_routes()), Vec::new())],
+        filters: vec![minimal_manager(NAME.to_owned(), Some(unanswered_routes()), readers)],
         ..FilterChain::default()
     };
     let listener = Listener {
@@ -89,9 +100,33 @@ pub(super) fn preload_listener(chains: Vec<FilterChain>) -> Resource {
     Resource::new(NAME, encode(&listener))
 }
 
-/// A connection manager with only these `routes`, the `slots` and the router.
-fn minimal_manager(stat_prefix: String, routes: Option<RouteSpecifier>, slots: Vec<hcm::HttpFilter>) -> Filter {
-    let mut http_filters = slots;
+/// A filter that makes Envoy request a generic `secret`. Unlike an OIDC filter, it needs no cluster.
+fn secret_reader(secret: SdsSecretConfig) -> hcm::HttpFilter {
+    let name = secret.name.clone();
+    let credential = Generic {
+        credential: Some(secret),
+        ..Generic::default()
+    };
+    let injector = CredentialInjector {
+        credential: Some(TypedExtensionConfig {
+            name: "envoy.http.injected_credentials.generic".to_owned(),
+            typed_config: Some(pack(&credential)),
+        }),
+        ..CredentialInjector::default()
+    };
+    hcm::HttpFilter {
+        name,
+        config_type: Some(hcm::http_filter::ConfigType::TypedConfig(pack(&injector))),
+        ..hcm::HttpFilter::default()
+    }
+}
+
+/// A connection manager with only these `routes`, the `http_filters` and the router.
+fn minimal_manager(
+    stat_prefix: String,
+    routes: Option<RouteSpecifier>,
+    mut http_filters: Vec<hcm::HttpFilter>,
+) -> Filter {
     http_filters.push(hcm::HttpFilter {
         name: "envoy.filters.http.router".to_owned(),
         config_type: Some(hcm::http_filter::ConfigType::TypedConfig(pack(&Router::default()))),

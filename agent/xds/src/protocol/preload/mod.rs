@@ -8,7 +8,11 @@
 //! the warming state, unless it replaces another one. A starting Envoy opens no port while it has such a listener,
 //! so there the real listeners go out at once, beside an empty preload listener.
 //!
+//! Envoy 1.39 also serves a changed route configuration before it has the secrets of a new OIDC client, and returns 503
+//! meanwhile (envoyproxy/envoy#46511). So the preload listener requests those too, and the routes follow.
+//!
 //! Its responses are not part of a snapshot: they have their own nonces, and the ledger doesn't show them.
 
 pub(super) mod delivery;
 pub(super) mod listener;
+mod secrets;
