@@ -9,7 +9,7 @@
 //! | The endpoints of a TCP or TLS route that only uses checked ones | Also its backends and the addresses in a Backend. Envoy then warms the cluster again, and keeps the old endpoints until it has checked the new ones |
 //! | An injected credential | Its header, and the backends that get it. It rotates in place, and no backend gets that of another |
 //! | An OIDC client secret | The client and its provider, likewise |
-//! | A CA for clients | Whether it has a CRL, and its listeners' other checks of a client, if there are any. So no client passes with the old checks and the new CA. The CA and the CRL are renewed in place |
+//! | A CA for clients | Whether it has a CRL, and its listeners' other checks of a client. So no client passes with the old checks and the new CA. The CA and the CRL are renewed in place |
 //! | A certificate, or another CA | Nothing. Tools renew it unattended, so that must replace no cluster or listener |
 //! | A route configuration | The names that its listener's HTTP filters refer to, and that of its CA for clients |
 //! | A cluster or secret whose name is read | Nothing. It changes in place |
@@ -92,23 +92,23 @@ pub(super) fn secret_hash(secret: &Resource, uses: &ResourceUses, names: &WireNa
     }
 }
 
-/// `None` if a client only needs a certificate of the `ca`.
+/// `None` if the secret is no CA. One without other checks has a hash too: an older agent gave any CA the usual name.
 fn client_ca_hash(ca: &Resource, uses: &ResourceUses) -> Option<NameHash> {
-    let mut checks: Option<Meaning> = None;
+    let mut checks = Meaning::default();
     let validation = content_at(&ca.body, &[shapes::VALIDATION_CONTEXT])?;
     for field in shaped_fields(validation, &[]) {
         match field.number {
             shapes::TRUSTED_CA => {}
-            shapes::CRL => checks.get_or_insert_default().add_hash(shapes::CRL.into()),
-            _ => checks.get_or_insert_default().add(field.whole),
+            shapes::CRL => checks.add_hash(shapes::CRL.into()),
+            _ => checks.add(field.whole),
         }
     }
     for how in uses.of(&ca.name) {
         if let NameUse::ClientChecks(hash) = how {
-            checks.get_or_insert_default().add_hash(hash);
+            checks.add_hash(hash);
         }
     }
-    checks.map(|checks| NameHash(checks.0))
+    Some(NameHash(checks.0))
 }
 
 fn credential_hash(secret: &Resource, uses: &ResourceUses, names: &WireNames) -> NameHash {

@@ -71,6 +71,18 @@ impl RenamedResources {
     }
 }
 
+/// The name of the CA in this `part` of a transport socket, whose shape lists no other secret.
+fn client_ca_in(content: &[u8], part: FieldContent) -> Option<&str> {
+    let shape = match part {
+        FieldContent::Secret => return content_at(content, &[NAME]).map(text),
+        FieldContent::Any(known) => return client_ca_in(content_at(content, &[VALUE])?, packed_part(content, known)?),
+        FieldContent::Message(shape) => shape,
+        FieldContent::ClientChecks => shapes::CLIENT_CHECKS,
+        _ => return None,
+    };
+    shaped_fields(content, shape).find_map(|field| client_ca_in(field.content, field.part?))
+}
+
 fn common_prefix(one: &[u8], other: &[u8]) -> Vec<u8> {
     let equal = one
         .iter()
@@ -94,8 +106,6 @@ pub(super) struct WireRewriter<'n> {
     names: &'n WireNames,
     keeps_metadata: bool,
     out: Vec<u8>,
-    /// The hash in the last reference to a secret.
-    last_secret: Option<NameHash>,
     /// The hash of the CA of the filter chain that is being written.
     client_ca: Option<NameHash>,
     /// The hash for the route configuration of the connection manager that is being written.
@@ -109,7 +119,6 @@ impl<'n> WireRewriter<'n> {
             names,
             keeps_metadata,
             out: Vec::new(),
-            last_secret: None,
             client_ca: None,
             route_config: None,
             route_configs: Vec::new(),
@@ -276,7 +285,6 @@ impl<'n> WireRewriter<'n> {
             FieldContent::Secret => {
                 let name = text(content_at(content, &[NAME]).unwrap_or_default());
                 let hash = self.names.secrets.get(name).copied();
-                self.last_secret = hash;
                 self.nested(field, |this| this.named_message(content, NAME, hash));
             }
             FieldContent::RouteConfig => {
@@ -302,14 +310,11 @@ impl<'n> WireRewriter<'n> {
         }
     }
 
-    /// The hash of the CA of `chain`. That is the only secret that is rewritten in its transport socket.
+    /// The hash of the CA of `chain`.
     fn client_ca_of(&self, chain: &[u8], shape: Shape) -> Option<NameHash> {
-        if self.names.secrets.is_empty() {
-            return None;
-        }
-        let mut socket = Self::new(self.names, self.keeps_metadata);
-        socket.field(shaped_fields(chain, shape).find(|field| field.number == shapes::CHAIN_SOCKET)?);
-        socket.last_secret
+        let socket = shaped_fields(chain, shape).find(|field| field.number == shapes::CHAIN_SOCKET)?;
+        let name = client_ca_in(socket.content, socket.part?)?;
+        self.names.secrets.get(name).copied()
     }
 
     fn connection_manager(&mut self, manager: &[u8]) {

@@ -168,7 +168,8 @@ fn client_ca_is_renamed_for_other_checks_but_not_for_a_renewal() {
             assert!(!names.contains(&routes), "{checks}");
             names.push(routes);
         }
-        assert_eq!(names[0], CLIENT_CA);
+        // A proxy may have the usual name from an older agent, with any checks.
+        assert!(names.iter().all(|name| name.contains(HASH_MARK)), "{names:?}");
     }
 }
 
