@@ -97,6 +97,10 @@ status=0
 cluster exec "$suite" "${flags[@]}" >"$LOG" 2>&1 || status=$?
 grep -E '^    --- (PASS|FAIL|SKIP)' "$LOG" | sed 's/^    --- //' | sort | tee "${LOG%.log}.results" | grep -v '^PASS' || true
 echo "$(grep -c '^PASS' "${LOG%.log}.results") passed, $(grep -c '^FAIL' "${LOG%.log}.results") failed, $(grep -c '^SKIP' "${LOG%.log}.results") skipped"
+if [ "$status" = 0 ] && ! grep -q '^PASS' "${LOG%.log}.results"; then
+  echo "error: no test ran; TESTS must match the whole name of a test that is not skipped" >&2
+  exit 1
+fi
 # The tests that the list of the specification's rules may name.
 if [ "$status" = 0 ] && [ "$REPORT" = docs/conformance/GatewayNamespace-http-tls-grpc-tcp-udp-FollowGatewayAPI.yaml ]; then
   sed -n 's|^PASS: TestConformance/\([^ ]*\).*|\1|p' "${LOG%.log}.results" | LC_ALL=C sort >tests/long/spec/conformance-tests.txt
