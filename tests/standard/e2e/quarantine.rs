@@ -415,6 +415,7 @@ spec:
         .expect_status("ClientTrafficPolicy", "shop/lab", refused)
         .await;
     assert_eq!(quarantined_kinds(&fixture), ["ClientTrafficPolicy"]);
+    assert!(!is_gateway_rolled_back(&fixture).await);
 }
 
 /// A ListenerSet on its own port, with a Route that Envoy rejects.
@@ -443,6 +444,11 @@ fn quarantined_kinds(fixture: &GatewayFixture) -> Vec<String> {
     kinds.collect()
 }
 
+async fn is_gateway_rolled_back(fixture: &GatewayFixture) -> bool {
+    let report = fixture.agent.explain("Gateway", "infra", "edge").await.to_string();
+    report.contains("still serving the previous version of Gateway infra/edge")
+}
+
 #[tokio::test]
 async fn route_is_quarantined_while_its_gateway_evicts_a_tenant_with_a_mistake() {
     let fixture = GatewayFixture::start(&[]).await;
@@ -461,6 +467,7 @@ async fn route_is_quarantined_while_its_gateway_evicts_a_tenant_with_a_mistake()
     let refused = "parents: [{conditions: [{type: Accepted, status: 'False'}, {}]}]";
     fixture.agent.expect_status("HTTPRoute", "shop/lab", refused).await;
     assert_eq!(quarantined_kinds(&fixture), ["HTTPRoute"]);
+    assert!(!is_gateway_rolled_back(&fixture).await);
 }
 
 #[tokio::test]
@@ -491,12 +498,9 @@ spec:
     let rejected = gateway.replace("  listeners:", &format!("{parameters}\n  listeners:"));
     fixture.agent.write("objects.yaml", &[&rejected, proxy, &tenant, &lab]);
     wait::until("the previous Gateway and the closed rule", async || {
-        let report = fixture.agent.explain("Gateway", "infra", "edge").await.to_string();
-        let is_rolled_back = report.contains("still serving the previous version of Gateway infra/edge");
-        anyhow::ensure!(
-            is_rolled_back && quarantined_kinds(&fixture) == ["HTTPRoute"],
-            "{report}"
-        );
+        anyhow::ensure!(is_gateway_rolled_back(&fixture).await, "the Gateway is not rolled back");
+        let kinds = quarantined_kinds(&fixture);
+        anyhow::ensure!(kinds == ["HTTPRoute"], "{kinds:?}");
         Ok(())
     })
     .await;

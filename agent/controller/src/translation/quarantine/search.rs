@@ -178,6 +178,10 @@ impl CulpritSearch {
                 change.culprits.push(entry(&self.ir_key, candidate, *part, error));
             }
         }
+        if lifted.is_empty() {
+            return Ok(change);
+        }
+
         let blamed: BTreeSet<EntryId> = change.culprits.iter().map(QuarantinedObject::id).collect();
         let untried = selections.admitted_outsiders(&culprits)?;
         for entry in lifted {
