@@ -153,7 +153,8 @@ tenants: ## Test, without Envoy, that no team changes another team's hosts, in 2
 
 edits: .venv/testing ## Test that one version handles each request and that no neighbor is drained, in 1,000 edits under traffic ([EDITS="--seed 2 --upgrade-from DIR"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
-	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && $(PYTHON) tests/long/edits/run_edits.py edits \
+	@envoy=$$(hack/tools.py get envoy) && oldest=$$(hack/tools.py get envoy-oldest) && \
+	  hack/isolate.sh --migrate-connections $(PYTHON) tests/long/edits/run_edits.py edits \
 	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(EDITS)
 	@$(if $(EDITS),,$(MAKE) --no-print-directory edits-mistakes edits-tenants)
 
