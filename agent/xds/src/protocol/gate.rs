@@ -176,6 +176,12 @@ impl ProxyState {
         };
         let limit = self.hold_limit;
 
+        if let Some(hold) = self.after_reconnect(RESUME_PAUSE, now) {
+            for name in self.clusters_with_unreported_parts(snapshot, clusters) {
+                unready.insert(name, hold.clone());
+            }
+        }
+
         // Envoy ACKs no cluster while any is warming. Once one is slow, a missing ACK proves nothing about the others,
         // so the ACK of their endpoints is used instead. Nothing shows the end of a first health check or DNS lookup.
         let is_any_slow = self.slow_cluster_from().is_some_and(|from| from <= now);
@@ -235,6 +241,25 @@ impl ProxyState {
             }
         }
         unready
+    }
+
+    /// The `clusters` of a reconnected proxy whose endpoints or secrets it hasn't reported yet. It may lack those: a cluster
+    /// also stops warming if an earlier stream says that they don't exist.
+    fn clusters_with_unreported_parts(&self, snapshot: &ServedSnapshot, clusters: &TypeState) -> Vec<Arc<str>> {
+        let mut names = Vec::new();
+        for kind in [ResourceType::Endpoints, ResourceType::Secret] {
+            let parts = snapshot.table.of(kind);
+            if self.types.contains_key(&kind) || parts.is_empty() {
+                continue;
+            }
+            for cluster in snapshot.table.of(ResourceType::Cluster).iter() {
+                let used = mentioned(&cluster.body, |name| Some(Arc::clone(&parts.get(name)?.name)));
+                if !used.is_empty() && clusters.known.has(&cluster.name) {
+                    names.push(Arc::clone(&cluster.name));
+                }
+            }
+        }
+        names
     }
 
     /// The resources of `kind` that the proxy has rejected, and has in no other version.

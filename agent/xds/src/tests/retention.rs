@@ -203,6 +203,8 @@ fn reconnected_proxy_gets_no_routes_before_it_has_asked_for_clusters() {
     proxy.publish(&lines(&version("r~1", B)));
     assert_eq!(proxy.subscribe(Route, &["r~1"]), NONE);
     assert_eq!(proxy.subscribe(Cluster, &[]), [format!("cluster +{B}")]);
+    assert_eq!(proxy.subscribe(Endpoints, &[B]), [format!("endpoints +{B}")]);
+    assert_eq!(proxy.ack(Endpoints), NONE);
     assert_eq!(proxy.ack(Cluster), ["route +r~1"]);
     assert_eq!(proxy.subscribe(Listener, &[]), ["listener"]);
 }

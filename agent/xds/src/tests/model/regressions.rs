@@ -1,5 +1,5 @@
 //! The steps of runs that once broke an invariant. In each, a listener or cluster is removed or changed, and restored while
-//! the proxy ends the subscriptions of the drained one.
+//! the proxy reconnects, or ends the subscriptions of the drained one.
 
 use super::fleet::{Mistake, Version};
 use super::seeds::TIMING;
@@ -167,5 +167,18 @@ fn listener_after_a_reconnect_waits_for_routes_that_move_to_other_slots() {
     ]);
     steps.extend(one_by_one.repeat(2));
     steps.extend([Stall(6000), Reconnect, Publish(version([2, 4, 1, 0, 1]))]);
+    check(&steps);
+}
+
+#[test]
+fn routes_wait_for_the_ca_of_a_cluster_that_stopped_warming_without_it_on_an_earlier_stream() {
+    let (plain, with_ca) = (version([0, 1, 1, 0, 0]), version([1, 1, 1, 0, 0]));
+    let exchange = [ReadResponses(ALL), ReadRequests(4)];
+    let mut steps = vec![Publish(plain), RunFor(3000), Publish(with_ca)];
+    steps.extend(exchange.repeat(2));
+    steps.extend([Reconnect, Publish(plain), Stall(16000)]);
+    steps.extend(exchange.repeat(5));
+    steps.extend([ReadRequests(1), Reconnect, Publish(with_ca), ReadRequests(1)]);
+    steps.extend([ReadResponses(ALL), ReadRequests(4), ReadResponses(ALL)]);
     check(&steps);
 }
