@@ -172,7 +172,8 @@ fn listener_after_a_reconnect_waits_for_routes_that_move_to_other_slots() {
 
 #[test]
 fn routes_wait_for_the_ca_of_a_cluster_that_stopped_warming_without_it_on_an_earlier_stream() {
-    let (plain, with_ca) = (version([0, 1, 1, 0, 0]), version([1, 1, 1, 0, 0]));
+    let plain = version([0, 1, 1, 0, 0]);
+    let with_ca = version([1, 1, 1, 0, 0]);
     let exchange = [ReadResponses(ALL), ReadRequests(4)];
     let mut steps = vec![Publish(plain), RunFor(3000), Publish(with_ca)];
     steps.extend(exchange.repeat(2));
