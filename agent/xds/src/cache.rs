@@ -36,6 +36,8 @@ pub struct ServedSnapshot {
     pub rate_limit_wait: Option<CancellationToken>,
     /// The results of [`Self::clusters_of`] and [`Self::clusters_using`].
     references: Mutex<HashMap<(ResourceType, Arc<str>), Names>>,
+    /// The results of [`Self::clusters_using_any`].
+    users: Mutex<HashMap<ResourceType, Names>>,
     /// Set once any proxy has replied to everything that this snapshot changed for it.
     applied: CancellationToken,
     /// The results of [`Self::annotated`] and [`Self::with_metadata`].
@@ -108,6 +110,7 @@ impl ServedSnapshot {
             envoy: None,
             rate_limit_wait: None,
             references: Mutex::default(),
+            users: Mutex::default(),
             applied: CancellationToken::new(),
             annotated: OnceLock::new(),
             with_route_metadata: OnceLock::new(),
@@ -261,6 +264,21 @@ impl ServedSnapshot {
                     .collect()
             };
             users.into_iter().map(|cluster| Arc::clone(&cluster.name)).collect()
+        });
+        Arc::clone(found)
+    }
+
+    /// The clusters of this snapshot that use any of its endpoints, or any of its secrets. Computed once, for all streams.
+    pub(crate) fn clusters_using_any(&self, kind: ResourceType) -> Names {
+        let mut users = self.users.lock().unwrap_or_else(PoisonError::into_inner);
+        let found = users.entry(kind).or_insert_with(|| {
+            let mut names = Vec::new();
+            for cluster in self.table.of(ResourceType::Cluster).iter() {
+                if !mentioned_names(cluster, self.table.of(kind)).is_empty() {
+                    names.push(Arc::clone(&cluster.name));
+                }
+            }
+            names.into()
         });
         Arc::clone(found)
     }

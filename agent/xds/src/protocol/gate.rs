@@ -248,14 +248,12 @@ impl ProxyState {
     fn clusters_with_unreported_parts(&self, snapshot: &ServedSnapshot, clusters: &TypeState) -> Vec<Arc<str>> {
         let mut names = Vec::new();
         for kind in [ResourceType::Endpoints, ResourceType::Secret] {
-            let parts = snapshot.table.of(kind);
-            if self.types.contains_key(&kind) || parts.is_empty() {
+            if self.types.contains_key(&kind) || snapshot.table.of(kind).is_empty() {
                 continue;
             }
-            for cluster in snapshot.table.of(ResourceType::Cluster).iter() {
-                let used = mentioned(&cluster.body, |name| Some(Arc::clone(&parts.get(name)?.name)));
-                if !used.is_empty() && clusters.known.has(&cluster.name) {
-                    names.push(Arc::clone(&cluster.name));
+            for name in snapshot.clusters_using_any(kind).iter() {
+                if clusters.known.has(name) {
+                    names.push(Arc::clone(name));
                 }
             }
         }

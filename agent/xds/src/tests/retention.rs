@@ -210,6 +210,21 @@ fn reconnected_proxy_gets_no_routes_before_it_has_asked_for_clusters() {
 }
 
 #[test]
+fn reconnected_proxy_gets_no_routes_to_a_cluster_that_it_has_before_it_has_reported_its_endpoints() {
+    let mut proxy = running();
+    switch(&mut proxy, "r~1", B);
+    proxy.stream = XdsStream::new(proxy.stream.options);
+    proxy.publish(&lines(&version("r~1", A)));
+    proxy.subscribe(Cluster, &[]);
+    proxy.ack_all();
+    assert_eq!(proxy.subscribe(Route, &["r~1"]), NONE);
+
+    let mut sent = proxy.subscribe(Endpoints, &[A, B]);
+    sent.extend(proxy.ack_all());
+    assert!(sent.contains(&"route +r~1".to_owned()), "{sent:?}");
+}
+
+#[test]
 fn draining_routes_from_an_earlier_stream_keep_its_cluster_but_not_a_later_one() {
     // The proxy got `r~1` and cluster A on its first stream. The second stream learns only their names and versions.
     let mut proxy = running();
