@@ -22,13 +22,17 @@ logging.getLogger("quic").setLevel(logging.CRITICAL)
 
 
 class _Peer(QuicConnectionProtocol):
-    """Calls `received` with each complete message, or with None if the stream or the connection fails."""
+    """Calls `received` with each complete message, or with None if the stream or the connection fails.
+
+    A CONNECT request is complete with its headers. The data of its tunnel is ignored.
+    """
 
     def __init__(self, quic: QuicConnection, received: Callable[[_Peer, int, Message | None], None]) -> None:
         super().__init__(quic)
         self._h3 = H3Connection(quic)
         self._received = received
         self._messages: dict[int, Message] = {}
+        self._tunnels: set[int] = set()
 
     def send(self, number: int, message: Message) -> None:
         self._h3.send_headers(number, encoded(message.headers), end_stream=not message.body and not message.trailers)
@@ -41,13 +45,15 @@ class _Peer(QuicConnectionProtocol):
     def quic_event_received(self, event: QuicEvent) -> None:
         ended = set()
         for part in self._h3.handle_event(event):
-            if isinstance(part, HeadersReceived | DataReceived):
+            if isinstance(part, HeadersReceived | DataReceived) and part.stream_id not in self._tunnels:
                 message = self._messages.setdefault(part.stream_id, Message(version="3"))
                 if isinstance(part, DataReceived):
                     message.body += part.data
                 else:
                     (message.trailers if message.headers else message.headers).extend(decoded(part.headers))
-                if part.stream_ended:
+                if message.get(":method") == "CONNECT":
+                    self._tunnels.add(part.stream_id)
+                if part.stream_ended or part.stream_id in self._tunnels:
                     ended.add(part.stream_id)
         if isinstance(event, StreamDataReceived) and event.end_stream and event.stream_id in self._messages:
             ended.add(event.stream_id)
