@@ -17,6 +17,14 @@ from gateway_testing.samples.features import Feature, Step
 
 # Their responses depend on other requests, so the responses at rest predict nothing.
 STATEFUL = {"admission-control", "circuit-breaker", "health-check-passive", "rate-limit"}
+# The upgrades that Envoy can't serve with a feature, which EGX-2230 reports. The filter waits for the end of the body,
+# as ext_proc does only in 1.39, or it calls an HTTP service with the method CONNECT.
+UNSERVED_UPGRADES = {
+    "ext-auth-grpc": {"CONNECT", "spdy/3.1"},
+    "ext-auth-http": {"CONNECT"},
+    "ext-proc": {"CONNECT", "spdy/3.1", "websocket"},
+    "external-auth-http": {"CONNECT", "spdy/3.1"},
+}
 INVALID_FILE = "EGX-9102"
 SHORT_DURATION = re.compile(r"\ds|\d+ms")
 
@@ -57,14 +65,21 @@ def _is_quick(step: Step, request: Json) -> bool:
     return not slow and "seconds" not in step.reply and step.reply.get("repeat", 0) <= 100
 
 
+def _is_unserved_upgrade(request: Json, cases: list[Case]) -> bool:
+    """Each probe is sent to all versions, so a feature of any of the `cases` counts."""
+    upgrade = "CONNECT" if request.get("method") == "CONNECT" else request.get("headers", {}).get("upgrade")
+    return any(upgrade in UNSERVED_UPGRADES.get(name, ()) for case in cases for name in case.names)
+
+
 def _probes(cases: list[Case], place: Place, chance: random.Random) -> list[Probe]:
     found: list[Probe] = []
     for case in cases:
         [site] = case.sites()
         variables = {**place.variables, **sites.variables(place.name, place.port, site)}
-        own = [
-            (each.request, each.step.reply) for each in probes.of_site(site)[0] if _is_quick(each.step, each.request)
-        ]
+        own = []
+        for each in probes.of_site(site)[0]:
+            if _is_quick(each.step, each.request) and not _is_unserved_upgrade(each.request, cases):
+                own.append((each.request, each.step.reply))
         for request, reply in own or [(site.needs | site.features[0].needs, {})]:
             if (probe := Probe(substitute(request, variables), reply)) not in found:
                 found.append(probe)
