@@ -47,10 +47,7 @@ class Progress:
 
     def drain_end(self, step: int) -> float:
         """The earliest time at which Envoy may close a connection of that step."""
-        if step + 1 >= len(self.written):
-            return float("inf")
-        # Envoy 1.40 closes an idle connection as early as 5 s after two thirds of the drain time.
-        return self.written[step + 1] + min(self.drain_seconds, self.drain_seconds * 2 / 3 + 5)
+        return self.written[step + 1] + self.drain_seconds if step + 1 < len(self.written) else float("inf")
 
 
 @dataclass(frozen=True)

@@ -33,8 +33,8 @@ FIRST_EDIT_PORT = 2
 
 RESTART_EVERY = 3
 AUTHORIZER_SECONDS = 0.25
-# Idle connections send a request this long before their drain can end.
-BEFORE_DRAIN_END = 1.5
+# Idle connections send a request this long before Envoy may close them.
+BEFORE_IDLE_END = 1.5
 # The clients continue for this long after the last drain, while the agent removes what it had kept.
 AFTER_DRAIN_END = 5
 # The share of the request rate in that wait.
@@ -132,7 +132,7 @@ class _Run:
         late = []
         for step in range(1, STEPS):
             await self._under_traffic(asyncio.wait_for(self._change(step), self.options.patience), self.options.rate)
-            late.append(asyncio.create_task(self._wake(step - 1, self.progress.drain_end(step - 1) - BEFORE_DRAIN_END)))
+            late.append(asyncio.create_task(self._wake(step - 1, self._idle_end(step - 1) - BEFORE_IDLE_END)))
             await asyncio.gather(self._wake(step - 1, time.monotonic()), self._sample(step))
             self.result.notes.append(f"step of {time.monotonic() - self.progress.written[step]:.1f} s")
         await self._under_traffic(asyncio.sleep(self.options.drain + AFTER_DRAIN_END), self.options.rate * QUIET_SHARE)
@@ -150,6 +150,11 @@ class _Run:
             for clients, spread in zip(self.clients[number], edit.versions[step].spread, strict=True):
                 samples.append(clients.sample(spread if edit.first_step(step) == step else 1))
         await asyncio.gather(*samples)
+
+    def _idle_end(self, step: int) -> float:
+        """Envoy 1.40 closes an idle connection of that step as early as 5 s after two thirds of the drain time."""
+        drain: int = self.options.drain
+        return self.progress.written[step + 1] + min(drain, drain * 2 / 3 + 5)
 
     async def _wake(self, step: int, at: float) -> None:
         await asyncio.sleep(at - time.monotonic())

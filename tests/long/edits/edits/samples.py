@@ -17,13 +17,13 @@ from gateway_testing.samples.features import Feature, Step
 
 # Their responses depend on other requests, so the responses at rest predict nothing.
 STATEFUL = {"admission-control", "circuit-breaker", "health-check-passive", "rate-limit"}
-# The upgrades that Envoy can't serve with a feature, which EGX-2230 reports. The filter waits for the end of the body,
-# as ext_proc does only in 1.39, or it calls an HTTP service with the method CONNECT.
+# The features with which Envoy can't serve an upgrade, as EGX-2230 reports. A filter waits for the end of the body
+# (ext_proc only in 1.39), or it calls an HTTP service with the method CONNECT.
+WAIT_FOR_BODY = ["ext-auth-grpc", "ext-proc", "external-auth-http"]
 UNSERVED_UPGRADES = {
-    "ext-auth-grpc": {"CONNECT", "spdy/3.1"},
-    "ext-auth-http": {"CONNECT"},
-    "ext-proc": {"CONNECT", "spdy/3.1", "websocket"},
-    "external-auth-http": {"CONNECT", "spdy/3.1"},
+    "CONNECT": [{"connect", name} for name in [*WAIT_FOR_BODY, "ext-auth-http"]],
+    "spdy/3.1": [{"upgrade", name} for name in WAIT_FOR_BODY],
+    "websocket": [{"ext-proc"}],
 }
 INVALID_FILE = "EGX-9102"
 SHORT_DURATION = re.compile(r"\ds|\d+ms")
@@ -66,9 +66,9 @@ def _is_quick(step: Step, request: Json) -> bool:
 
 
 def _is_unserved_upgrade(request: Json, cases: list[Case]) -> bool:
-    """Each probe is sent to all versions, so a feature of any of the `cases` counts."""
+    """Each probe is sent to all versions, so any of the `cases` counts."""
     upgrade = "CONNECT" if request.get("method") == "CONNECT" else request.get("headers", {}).get("upgrade")
-    return any(upgrade in UNSERVED_UPGRADES.get(name, ()) for case in cases for name in case.names)
+    return any(names.issubset(case.names) for names in UNSERVED_UPGRADES.get(upgrade, []) for case in cases)
 
 
 def _probes(cases: list[Case], place: Place, chance: random.Random) -> list[Probe]:
