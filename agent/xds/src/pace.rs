@@ -15,7 +15,7 @@ use gateway_xds::table::{Resource, ResourceType, XdsResourceChange, XdsResources
 use prost::Message as _;
 
 use super::cache::ServedSnapshot;
-use crate::protocol::push::Push;
+use crate::protocol::response::Push;
 use crate::protocol::stream::XdsStream;
 
 /// The types whose changes are paced. They go together, since a route needs its clusters.

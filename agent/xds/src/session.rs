@@ -29,8 +29,8 @@ use super::pace::Pacer;
 use super::rate_limit_wait::RateLimitWait;
 use super::trial::queue::TrialQueue;
 use crate::node::{has_slot_filters, is_envoy};
-use crate::protocol::framing::ResponseChunks;
-use crate::protocol::push::Push;
+use crate::protocol::response::Push;
+use crate::protocol::response::framing::ResponseChunks;
 use crate::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVariant};
 use crate::protocol::{delta, sotw};
 
@@ -506,7 +506,7 @@ impl<R: Request> Session<R> {
             return Some(response);
         }
         let now = Instant::now();
-        if let Some(push) = self.stream.delay_start(now) {
+        if let Some(push) = self.stream.poll_ahead(now) {
             return Some(Self::encode(push));
         }
         if let Some(push) = self.pacer.poll(&mut self.stream, now) {

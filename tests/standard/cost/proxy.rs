@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use envoy_types::pb::envoy::service::discovery::v3::DeltaDiscoveryRequest;
 use gateway_agent_xds::cache::SnapshotWatch;
 use gateway_agent_xds::protocol::delta::on_request;
-use gateway_agent_xds::protocol::framing::ResponseChunks;
+use gateway_agent_xds::protocol::response::framing::ResponseChunks;
 use gateway_agent_xds::protocol::stream::{StreamOptions, XdsStream, XdsVariant};
 use gateway_xds::table::{ResourceType, XdsResourceChange, XdsResources};
 

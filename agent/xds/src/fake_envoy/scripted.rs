@@ -12,7 +12,7 @@ use crate::cache::ServedSnapshot;
 use crate::pace::Pacer;
 use crate::protocol::hold::Hold;
 use crate::protocol::metadata::DRAIN_MARGIN;
-use crate::protocol::push::Push;
+use crate::protocol::response::Push;
 use crate::protocol::stream::{DEFAULT_DRAIN_TIME, ProxyReply, StreamOptions, XdsStream, XdsVariant};
 use crate::protocol::{delta, sotw};
 
@@ -115,7 +115,7 @@ impl FakeEnvoy {
     }
 
     fn poll(&mut self) -> Option<Push> {
-        let push = self.stream.delay_start(self.now).or_else(|| match &mut self.pacer {
+        let push = self.stream.poll_ahead(self.now).or_else(|| match &mut self.pacer {
             Some(pacer) => pacer.poll(&mut self.stream, self.now),
             None => self.stream.poll(self.now),
         });

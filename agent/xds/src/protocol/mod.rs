@@ -3,7 +3,6 @@
 pub(crate) mod addresses;
 pub mod delta;
 pub(crate) mod filter_chain;
-pub mod framing;
 mod gate;
 pub mod hold;
 mod interim;
@@ -15,6 +14,7 @@ mod proxy;
 pub mod push;
 pub mod references;
 pub mod rejection;
+pub mod response;
 pub(crate) mod retention;
 pub mod slots;
 pub mod sotw;

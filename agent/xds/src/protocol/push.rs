@@ -17,24 +17,8 @@ use crate::protocol::proxy::known::KnownResource;
 use crate::protocol::proxy::type_state::{InFlightResponse, RetentionPhase, SentChange, TypeState};
 use crate::protocol::references::mentioned;
 use crate::protocol::rejection::secrets::with_new_hash;
+use crate::protocol::response::Push;
 use crate::protocol::stream::{XdsStream, XdsVariant};
-
-/// A response to send.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Push {
-    /// The type.
-    pub kind: ResourceType,
-    /// Identifies the response on this stream.
-    pub nonce: String,
-    /// The version of the whole type.
-    pub version_info: String,
-    /// Resources to send (in SotW all of them for listeners and clusters).
-    pub resources: Vec<Arc<Resource>>,
-    /// Names to remove (Delta only).
-    pub removals: Vec<Arc<str>>,
-    /// What follows the versions of route configurations: the slots that each names. A listener may have its renewals.
-    pub version_suffixes: BTreeMap<Arc<str>, String>,
-}
 
 impl XdsStream {
     /// The next response, if anything can be sent now. Call until it returns `None`, after every request, every
@@ -87,10 +71,25 @@ impl XdsStream {
         None
     }
 
+    /// A response that must come before those of [`Self::poll`], and is no part of a snapshot. Its reply is
+    /// [stale](super::stream::ProxyReply::Stale).
+    pub(crate) fn poll_ahead(&mut self, now: Instant) -> Option<Push> {
+        self.delay_start(now).or_else(|| self.repeat_unrecorded())
+    }
+
     /// The response that must come before the first listeners of a starting proxy.
-    pub(crate) fn delay_start(&mut self, now: Instant) -> Option<Push> {
+    fn delay_start(&mut self, now: Instant) -> Option<Push> {
         let change = self.preload.delay_start(&self.proxy, now)?;
         self.push_preload(change)
+    }
+
+    /// The response that repeats what the proxy has applied of a rejected one.
+    fn repeat_unrecorded(&mut self) -> Option<Push> {
+        let mut push = self.unrecorded.take_repetition()?;
+        self.responses = self.responses.saturating_add(1);
+        push.nonce = self.responses.to_string();
+        push.version_info = self.proxy.types.get(&push.kind)?.known.all().version_info();
+        Some(push)
     }
 
     /// The next change of the preload listener. Call it when [`Self::poll`] has nothing.
@@ -360,6 +359,9 @@ impl XdsStream {
             if self.supports_preload {
                 add_sockets(&push.resources, &mut push.version_suffixes);
             }
+        }
+        if is_delta {
+            self.unrecorded.note_sent(&push);
         }
         self.send_again(ResourceType::Endpoints, &warming_clusters);
         self.send_again(ResourceType::Secret, &secret_users);

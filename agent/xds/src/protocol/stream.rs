@@ -22,6 +22,7 @@ use crate::protocol::proxy::ProxyState;
 use crate::protocol::proxy::superseded::SupersededSnapshots;
 use crate::protocol::proxy::type_state::TypeState;
 pub use crate::protocol::proxy::type_state::{RejectedVersion, ResendPolicy, XdsVariant};
+use crate::protocol::rejection::unrecorded::UnrecordedChanges;
 use crate::protocol::retention::Retention;
 use crate::protocol::retention::departed::DepartedResources;
 use crate::protocol::retention::gauges::SharedGauges;
@@ -100,6 +101,7 @@ pub struct XdsStream {
     pub(super) retention: Retention,
     pub(super) departed: DepartedResources,
     pub(super) gauges: SharedGauges,
+    pub(super) unrecorded: UnrecordedChanges,
 }
 
 impl XdsStream {
@@ -132,6 +134,7 @@ impl XdsStream {
             retention: Retention::default(),
             departed: DepartedResources::default(),
             gauges: SharedGauges::default(),
+            unrecorded: UnrecordedChanges::default(),
         }
     }
 
@@ -451,6 +454,7 @@ impl XdsStream {
         let Some(mut flight) = state.take_answered(nonce, variant) else {
             return ProxyReply::Stale { kind };
         };
+        self.unrecorded.on_reply(nonce, error);
 
         match error {
             None => {

@@ -255,17 +255,46 @@ fn a_rejected_version_is_not_repeated() {
     assert_eq!(client.publish(&["route r 3"]), ["route +r"]);
 }
 
-/// Envoy applies the clusters it doesn't name, so they are not sent again.
+/// Envoy applies the clusters that it doesn't name, but reports only those of an accepted response after a reconnect.
 #[test]
-fn nack_that_names_a_cluster_does_not_resend_the_others() {
+fn nack_that_names_a_cluster_repeats_the_others_once() {
     let mut client = client();
     client.publish(&["cluster a 1", "cluster b 1", "cluster c 1"]);
     client.subscribe(Cluster, &[]);
-    assert_eq!(client.nack(Cluster, "Error adding/updating cluster(s) b: bad"), NONE);
+    assert_eq!(
+        client.nack(Cluster, "Error adding/updating cluster(s) b: bad"),
+        ["cluster +a +c"]
+    );
+    assert_eq!(client.ack(Cluster), NONE);
     assert_eq!(
         client.publish(&["cluster a 1", "cluster b 2", "cluster c 1"]),
         ["cluster +b"]
     );
+}
+
+#[test]
+fn listener_from_a_rejected_response_is_removed_after_a_reconnect() {
+    let mut client = client();
+    client.publish(&["listener a 1", "listener b 1"]);
+    client.subscribe(Listener, &[]);
+    client.nack(Listener, "Error adding/updating listener(s) b: bad");
+    client.ack_all();
+    assert_eq!(client.reconnect_to(&[]), ["listener -a"]);
+}
+
+#[test]
+fn listener_that_a_rejected_response_removed_is_restored_after_a_reconnect() {
+    let mut client = client();
+    client.publish(&["listener a 1"]);
+    client.subscribe(Listener, &[]);
+    client.ack_all();
+    assert_eq!(client.publish(&["listener b 1"]), ["listener +b -a"]);
+    assert_eq!(
+        client.nack(Listener, "Error adding/updating listener(s) b: bad"),
+        ["listener -a"]
+    );
+    client.ack_all();
+    assert_eq!(client.reconnect_to(&["listener a 1"]), ["listener +a"]);
 }
 
 /// If a NACK names no resource, the valid ones still arrive, after a few more responses.

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use gateway_xds::table::ResourceType;
 
 use super::request::{NAME, TrialRequest};
-use crate::protocol::push::Push;
+use crate::protocol::response::Push;
 use crate::protocol::stream::XdsStream;
 
 #[derive(Debug, Default)]

@@ -1,6 +1,7 @@
 //! Parses a rejection (NACK): which of the response's resources Envoy names, and whether it applied the others.
 
 pub(super) mod secrets;
+pub(super) mod unrecorded;
 
 use std::sync::Arc;
 

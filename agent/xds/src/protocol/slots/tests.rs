@@ -28,7 +28,7 @@ use crate::cache::ServedSnapshot;
 use crate::fake_envoy::{FakeEnvoy, RETENTION};
 use crate::protocol::delta;
 use crate::protocol::hold::HoldReason;
-use crate::protocol::push::Push;
+use crate::protocol::response::Push;
 use crate::protocol::stream::{XdsStream, XdsVariant};
 
 const SLOTS: usize = 24;

@@ -53,6 +53,10 @@ pub(super) fn check_agreement(stream: &XdsStream, proxy: &Proxy, table: &XdsReso
         return fault("a wait has no end, and no rejection explains it", held(stream));
     }
 
+    if !proxy.has_paused_clusters() && !reports_all(proxy) {
+        return fault("a proxy would hide a change from its next stream", String::new());
+    }
+
     let table = under_names_of(proxy, table);
     for (kind, proxy_kind) in KINDS {
         if stream.settled(kind).is_none() {

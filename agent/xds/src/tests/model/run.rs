@@ -128,7 +128,7 @@ impl Run {
 
     /// Moves the proxy to a replica that is current, is one version behind, or has just started.
     fn reconnect(&mut self, world: &mut World<'_>) -> Result<(), Fault> {
-        // A limit in docs/operating/changes.md: a new stream doesn't learn what the proxy has applied of a rejected response.
+        // A limit in docs/operating/changes.md: the stream ends before it has repeated the applied part of a rejected response.
         if !reports_all(&world.proxy) {
             return Ok(());
         }

@@ -8,8 +8,8 @@ use prost::Message as _;
 
 use crate::fake_envoy::HOLD_LIMIT;
 use crate::protocol::delta;
-use crate::protocol::framing::ResponseChunks;
-use crate::protocol::push::Push;
+use crate::protocol::response::Push;
+use crate::protocol::response::framing::ResponseChunks;
 use crate::protocol::stream::{StreamOptions, XdsStream, XdsVariant};
 use crate::trial::queue::TrialQueue;
 
@@ -52,7 +52,7 @@ pub(super) fn next_response(
     if let Some(response) = stream.next_slot_response() {
         return Some(response);
     }
-    if let Some(push) = stream.delay_start(now).or_else(|| stream.poll(now)) {
+    if let Some(push) = stream.poll_ahead(now).or_else(|| stream.poll(now)) {
         return Some(as_received(push));
     }
     if let Some(response) = stream.next_slot_response() {

@@ -10,8 +10,8 @@ use gateway_xds::message::encode::{field_len, put_field, put_field_head};
 use gateway_xds::table::{Resource, ResourceType};
 use prost::Message as _;
 
-use super::push::Push;
-use super::stream::XdsVariant;
+use super::Push;
+use crate::protocol::stream::XdsVariant;
 
 /// Small resources are copied into pieces of about this size, in bytes.
 const CHUNK_BYTES: usize = 16 * 1024;
