@@ -83,13 +83,16 @@ impl XdsStream {
         self.push_preload(change)
     }
 
-    /// The response that repeats what the proxy has applied of a rejected one.
+    /// The response that repeats what the proxy has applied of a rejected one. It would undo a later change, so it waits
+    /// until the proxy has replied to all responses of that type.
     fn repeat_unrecorded(&mut self) -> Option<Push> {
-        let mut push = self.unrecorded.take_repetition()?;
+        let mut types = self.proxy.types.iter_mut();
+        let (kind, state) = types.find(|(_, state)| !state.unrecorded.is_empty() && state.in_flight.is_empty())?;
+
         self.responses = self.responses.saturating_add(1);
-        push.nonce = self.responses.to_string();
-        push.version_info = self.proxy.types.get(&push.kind)?.known.all().version_info();
-        Some(push)
+        let nonce = self.responses.to_string();
+        let version_info = state.known.all().version_info();
+        Some(state.unrecorded.take_repetition(*kind, nonce, version_info))
     }
 
     /// The next change of the preload listener. Call it when [`Self::poll`] has nothing.
@@ -334,6 +337,12 @@ impl XdsStream {
                 self.startup.adapt(cluster);
             }
         }
+        if kind == ResourceType::Listener {
+            push.version_suffixes = self.slots.renewal_suffixes(&push.resources);
+            if self.supports_preload {
+                add_sockets(&push.resources, &mut push.version_suffixes);
+            }
+        }
         if kind == ResourceType::Secret {
             state.note_sent_secrets(&mut items);
         }
@@ -343,6 +352,7 @@ impl XdsStream {
             }
         }
         let secret_users: Vec<_> = items.iter().filter_map(|item| replaces_reported(kind, item)).collect();
+        let may_need_repetition = is_delta && matches!(kind, ResourceType::Cluster | ResourceType::Listener);
 
         state.owes_response = false;
         state.last_nonce.clone_from(&push.nonce);
@@ -351,17 +361,10 @@ impl XdsStream {
             version: push.version_info.clone(),
             sent_at: now,
             items,
+            as_sent: may_need_repetition.then(|| push.clone()),
         });
         if kind == ResourceType::Route {
             push.version_suffixes = self.slots.bind_routes(&self.proxy, &mut push.resources);
-        } else if kind == ResourceType::Listener {
-            push.version_suffixes = self.slots.renewal_suffixes(&push.resources);
-            if self.supports_preload {
-                add_sockets(&push.resources, &mut push.version_suffixes);
-            }
-        }
-        if is_delta {
-            self.unrecorded.note_sent(&push);
         }
         self.send_again(ResourceType::Endpoints, &warming_clusters);
         self.send_again(ResourceType::Secret, &secret_users);

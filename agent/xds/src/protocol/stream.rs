@@ -22,7 +22,6 @@ use crate::protocol::proxy::ProxyState;
 use crate::protocol::proxy::superseded::SupersededSnapshots;
 use crate::protocol::proxy::type_state::TypeState;
 pub use crate::protocol::proxy::type_state::{RejectedVersion, ResendPolicy, XdsVariant};
-use crate::protocol::rejection::unrecorded::UnrecordedChanges;
 use crate::protocol::retention::Retention;
 use crate::protocol::retention::departed::DepartedResources;
 use crate::protocol::retention::gauges::SharedGauges;
@@ -101,7 +100,6 @@ pub struct XdsStream {
     pub(super) retention: Retention,
     pub(super) departed: DepartedResources,
     pub(super) gauges: SharedGauges,
-    pub(super) unrecorded: UnrecordedChanges,
 }
 
 impl XdsStream {
@@ -134,7 +132,6 @@ impl XdsStream {
             retention: Retention::default(),
             departed: DepartedResources::default(),
             gauges: SharedGauges::default(),
-            unrecorded: UnrecordedChanges::default(),
         }
     }
 
@@ -454,11 +451,13 @@ impl XdsStream {
         let Some(mut flight) = state.take_answered(nonce, variant) else {
             return ProxyReply::Stale { kind };
         };
-        self.unrecorded.on_reply(nonce, error);
 
         match error {
             None => {
                 state.has_unknown_resources = false;
+                if let Some(sent) = &flight.as_sent {
+                    state.unrecorded.on_ack(sent);
+                }
                 self.superseded.on_ack(nonce);
                 self.proxy.retry_after_ack(kind, &flight.items);
                 ProxyReply::Accepted {

@@ -11,7 +11,9 @@ use gateway_xds::table::{Resource, ResourcesOfType, XdsResourceChange};
 
 use super::known::{KnownResource, KnownResources};
 use crate::protocol::hold::Hold;
+use crate::protocol::rejection::unrecorded::UnrecordedChanges;
 use crate::protocol::rejection::{self, ParsedNack};
+use crate::protocol::response::Push;
 use crate::protocol::subscription::Subscription;
 
 /// The two variants of the xDS protocol.
@@ -92,6 +94,8 @@ pub(crate) struct InFlightResponse {
     pub(crate) version: String,
     pub(crate) sent_at: Instant,
     pub(crate) items: Vec<SentChange>,
+    /// The response itself, if a part of it may have to be [repeated](UnrecordedChanges).
+    pub(crate) as_sent: Option<Push>,
 }
 
 /// When resources were sent, by their names.
@@ -142,6 +146,7 @@ pub(crate) struct TypeState {
     pub(crate) in_flight: VecDeque<InFlightResponse>,
     pub(crate) rejected: BTreeMap<Arc<str>, RejectedVersion>,
     pub(crate) suspects: VecDeque<Suspects>,
+    pub(crate) unrecorded: UnrecordedChanges,
     pub(crate) held: BTreeMap<Arc<str>, Hold>,
     /// The part of `known` that the snapshot no longer has. It doesn't make the proxy count as behind.
     pub(crate) retained: BTreeMap<Arc<str>, RetentionPhase>,
@@ -331,6 +336,7 @@ impl TypeState {
             version: _,
             sent_at: _,
             items,
+            as_sent,
         } = flight;
         let updated: Vec<_> = items
             .iter()
@@ -340,10 +346,14 @@ impl TypeState {
         if updated.is_empty() {
             return Vec::new();
         }
+        let nack = rejection::read(text, &updated);
+        if let Some(sent) = &as_sent {
+            self.unrecorded.on_nack(sent, &nack);
+        }
         let ParsedNack {
             rejected_names,
             rest_applied,
-        } = rejection::read(text, &updated);
+        } = nack;
 
         let text: Arc<str> = Arc::from(text);
         let mut unapplied_updates = Vec::new();

@@ -9,14 +9,13 @@ use std::sync::Arc;
 
 use gateway_xds::table::{Resource, ResourceType};
 
-use super::{ParsedNack, read};
+use super::ParsedNack;
 use crate::protocol::response::Push;
 
+/// The changes of one type that the proxy has applied but not recorded.
 #[derive(Debug, Default)]
-pub(in crate::protocol) struct UnrecordedChanges {
-    /// The responses with clusters or listeners that have no reply yet.
-    in_flight: Vec<Push>,
-    by_type: BTreeMap<ResourceType, BTreeMap<Arc<str>, AppliedChange>>,
+pub(crate) struct UnrecordedChanges {
+    by_name: BTreeMap<Arc<str>, AppliedChange>,
 }
 
 #[derive(Debug)]
@@ -29,74 +28,48 @@ enum AppliedChange {
 }
 
 impl UnrecordedChanges {
-    pub(in crate::protocol) fn note_sent(&mut self, push: &Push) {
-        if matches!(push.kind, ResourceType::Cluster | ResourceType::Listener) {
-            self.in_flight.push(push.clone());
+    pub(crate) fn is_empty(&self) -> bool {
+        self.by_name.is_empty()
+    }
+
+    pub(crate) fn on_ack(&mut self, sent: &Push) {
+        for resource in &sent.resources {
+            self.by_name.remove(&resource.name);
+        }
+        for name in &sent.removals {
+            self.by_name.remove(name);
         }
     }
 
-    /// Handles an ACK of the response `nonce`, or a NACK if `error` is set.
-    pub(in crate::protocol) fn on_reply(&mut self, nonce: &str, error: Option<&str>) {
-        let Some(position) = self.in_flight.iter().position(|push| push.nonce == nonce) else {
-            return;
-        };
-        let Push {
-            kind,
-            nonce: _,
-            version_info: _,
-            resources,
-            removals,
-            mut version_suffixes,
-        } = self.in_flight.remove(position);
-        let changes = self.by_type.entry(kind).or_default();
-
-        let Some(text) = error else {
-            for name in resources.iter().map(|resource| &resource.name).chain(&removals) {
-                changes.remove(name);
-            }
-            return;
-        };
-
-        let names: Vec<_> = resources.iter().map(|resource| Arc::clone(&resource.name)).collect();
-        let ParsedNack {
-            rejected_names,
-            rest_applied,
-        } = read(text, &names);
-        if !rest_applied {
+    pub(crate) fn on_nack(&mut self, sent: &Push, nack: &ParsedNack) {
+        if !nack.rest_applied {
             return;
         }
-        for resource in resources {
-            let name = Arc::clone(&resource.name);
-            if !rejected_names.contains(&name) {
-                let version_suffix = version_suffixes.remove(&name);
+        for resource in &sent.resources {
+            if !nack.rejected_names.contains(&resource.name) {
                 let update = AppliedChange::Update {
-                    resource,
-                    version_suffix,
+                    resource: Arc::clone(resource),
+                    version_suffix: sent.version_suffixes.get(&resource.name).cloned(),
                 };
-                changes.insert(name, update);
+                self.by_name.insert(Arc::clone(&resource.name), update);
             }
         }
-        for name in removals {
-            changes.insert(name, AppliedChange::Removal);
+        for name in &sent.removals {
+            self.by_name.insert(Arc::clone(name), AppliedChange::Removal);
         }
     }
 
-    /// The response that repeats the changes of one type, without a nonce or version. It would undo a later change, so it
-    /// waits until the proxy has replied to all of that type.
-    pub(in crate::protocol) fn take_repetition(&mut self) -> Option<Push> {
-        let is_in_flight = |kind| self.in_flight.iter().any(|push| push.kind == kind);
-        let mut types = self.by_type.iter_mut();
-        let (kind, changes) = types.find(|(kind, changes)| !changes.is_empty() && !is_in_flight(**kind))?;
-
+    /// The response that repeats the changes.
+    pub(crate) fn take_repetition(&mut self, kind: ResourceType, nonce: String, version_info: String) -> Push {
         let mut push = Push {
-            kind: *kind,
-            nonce: String::new(),
-            version_info: String::new(),
+            kind,
+            nonce,
+            version_info,
             resources: Vec::new(),
             removals: Vec::new(),
             version_suffixes: BTreeMap::new(),
         };
-        for (name, change) in std::mem::take(changes) {
+        for (name, change) in std::mem::take(&mut self.by_name) {
             match change {
                 AppliedChange::Update {
                     resource,
@@ -110,6 +83,6 @@ impl UnrecordedChanges {
                 AppliedChange::Removal => push.removals.push(name),
             }
         }
-        Some(push)
+        push
     }
 }
