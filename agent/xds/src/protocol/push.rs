@@ -84,10 +84,11 @@ impl XdsStream {
     }
 
     /// The response that repeats what the proxy has applied of a rejected one. It would undo a later change, so it waits
-    /// until the proxy has replied to all responses of that type.
+    /// until no change of that type is in flight.
     fn repeat_unrecorded(&mut self) -> Option<Push> {
         let mut types = self.proxy.types.iter_mut();
-        let (kind, state) = types.find(|(_, state)| !state.unrecorded.is_empty() && state.in_flight.is_empty())?;
+        let (kind, state) =
+            types.find(|(_, state)| state.unrecorded.needs_repetition() && state.in_flight.is_empty())?;
 
         self.responses = self.responses.saturating_add(1);
         let nonce = self.responses.to_string();

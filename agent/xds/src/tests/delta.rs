@@ -297,6 +297,45 @@ fn listener_that_a_rejected_response_removed_is_restored_after_a_reconnect() {
     assert_eq!(client.reconnect_to(&["listener a 1"]), ["listener +a"]);
 }
 
+const TRUNCATED_NACK: &str = "Error adding/updating listener(s) b: bad...(truncated)";
+
+#[test]
+fn cluster_that_a_truncated_nack_omits_is_removed_if_it_was_deleted_meanwhile() {
+    let mut client = client();
+    client.publish(&["cluster a 1", "cluster b 1"]);
+    client.subscribe(Cluster, &[]);
+    assert_eq!(client.publish(&["cluster b 1"]), NONE);
+    assert_eq!(
+        client.nack(Cluster, "Error adding/updating cluster(s) b: bad...(truncated)"),
+        ["cluster -a"]
+    );
+    assert_eq!(client.ack(Cluster), NONE);
+}
+
+#[test]
+fn listener_that_a_truncated_nack_omits_is_restored_after_its_next_version_is_rejected() {
+    let mut client = client();
+    client.publish(&["listener a 1"]);
+    client.subscribe(Listener, &[]);
+    client.ack_all();
+    assert_eq!(client.publish(&["listener a 2", "listener b 1"]), ["listener +a +b"]);
+    assert_eq!(client.publish(&["listener a 3", "listener b 1"]), ["listener +a"]);
+    assert_eq!(client.nack(Listener, TRUNCATED_NACK), NONE);
+    assert_eq!(client.nack(Listener, "Error adding/updating listener(s) a: bad"), NONE);
+    assert_eq!(client.publish(&["listener a 1", "listener b 1"]), ["listener +a"]);
+    assert_eq!(client.ack(Listener), NONE);
+}
+
+#[test]
+fn repetition_does_not_undo_a_removal_in_a_response_with_a_truncated_nack() {
+    let mut client = client();
+    client.publish(&["listener a 1", "listener b 1"]);
+    client.subscribe(Listener, &[]);
+    assert_eq!(client.publish(&["listener b 2", "listener c 1"]), ["listener +b +c -a"]);
+    assert_eq!(client.nack(Listener, "Error adding/updating listener(s) b: bad"), NONE);
+    assert_eq!(client.nack(Listener, TRUNCATED_NACK), ["listener -a", "listener +c"]);
+}
+
 /// If a NACK names no resource, the valid ones still arrive, after a few more responses.
 #[test]
 fn unnamed_rejected_resource_is_found_by_bisection() {

@@ -36,6 +36,21 @@ fn listener_from_before_a_reconnect_is_removed_although_its_replacement_was_reje
     assert_eq!(client.publish(&[]), ["listener"]);
 }
 
+#[test]
+fn cluster_that_a_truncated_nack_omits_is_removed_if_it_was_deleted_meanwhile() {
+    let mut client = client();
+    client.publish(&["cluster c 1"]);
+    client.subscribe(Cluster, &[]);
+    client.ack(Cluster);
+    client.publish(&["cluster a 1", "cluster b 1", "cluster c 1"]);
+    assert_eq!(client.publish(&["cluster b 1", "cluster c 1"]), NONE);
+    assert_eq!(
+        client.nack(Cluster, "Error adding/updating cluster(s) b: bad...(truncated)"),
+        ["cluster +c"]
+    );
+    assert_eq!(client.ack(Cluster), NONE);
+}
+
 /// Other types carry what changed of what is asked for.
 #[test]
 fn endpoints_are_sent_only_when_subscribed_and_changed() {

@@ -118,7 +118,11 @@ impl Proxy {
             }
         }
 
-        let error = self.apply(kind, &resources, &response.removed_resources, now).err();
+        let mut error = self.apply(kind, &resources, &response.removed_resources, now).err();
+        // Envoy truncates a long error. These are short, so the nonce selects some of them.
+        if response.nonce.ends_with(['0', '3', '7']) {
+            error = error.map(truncated_after_first_entry);
+        }
         if error.is_some() {
             self.end_all_waits(kind);
         } else {
@@ -292,5 +296,12 @@ impl Proxy {
         }
         requests.append(&mut replies);
         requests
+    }
+}
+
+fn truncated_after_first_entry(error: String) -> String {
+    match error.split_once(": ") {
+        Some((start, _)) => format!("{start}: it...(truncated)"),
+        None => error,
     }
 }

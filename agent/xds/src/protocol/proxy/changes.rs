@@ -35,7 +35,7 @@ impl TypeState {
 
         let dirty: Vec<Arc<str>> = self.dirty.iter().cloned().collect();
         for name in dirty {
-            let is_requested = self.requested.contains(&name);
+            let needs_response = self.requested.contains(&name) || self.unrecorded.is_uncertain(&name);
             let known_version = self.known.version(&name);
 
             if let Some(wanted) = snapshot.table.of(kind).get(&name)
@@ -50,7 +50,7 @@ impl TypeState {
                     .is_some_and(|rejected| rejected.blocks(wanted.version));
                 if is_rejected {
                     self.settle(&name);
-                } else if !is_requested && known_version == Some(wanted.version) {
+                } else if !needs_response && known_version == Some(wanted.version) {
                     self.rejected.remove(&name);
                     self.settle(&name);
                 } else if let Some(hold) = gate.holds_update(snapshot, kind, wanted, self.known.get(&name).as_ref()) {
@@ -91,7 +91,7 @@ impl TypeState {
             // Envoy would keep serving removed routes, and nothing would keep their clusters.
             self.settle(&name);
             self.retained.entry(name).or_insert(RetentionPhase::InUse);
-        } else if is_known || (is_requested && variant == XdsVariant::Delta) {
+        } else if is_known || self.unrecorded.is_uncertain(&name) || (is_requested && variant == XdsVariant::Delta) {
             // A proxy that isn't told that a resource doesn't exist waits for it until its timeout.
             changes.removals.push(name);
         } else {

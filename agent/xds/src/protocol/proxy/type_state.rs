@@ -12,7 +12,7 @@ use gateway_xds::table::{Resource, ResourcesOfType, XdsResourceChange};
 use super::known::{KnownResource, KnownResources};
 use crate::protocol::hold::Hold;
 use crate::protocol::rejection::unrecorded::UnrecordedChanges;
-use crate::protocol::rejection::{self, ParsedNack};
+use crate::protocol::rejection::{self, ParsedNack, RestOfResponse};
 use crate::protocol::response::Push;
 use crate::protocol::subscription::Subscription;
 
@@ -141,7 +141,7 @@ pub(crate) struct TypeState {
     pub(crate) dirty: BTreeSet<Arc<str>>,
     /// Names that need a response even if the resource is unchanged or doesn't exist.
     pub(crate) requested: BTreeSet<Arc<str>>,
-    /// A response is owed even if it is empty (first wildcard request).
+    /// A response is owed even if it changes nothing, as after the first wildcard request.
     pub(crate) owes_response: bool,
     pub(crate) in_flight: VecDeque<InFlightResponse>,
     pub(crate) rejected: BTreeMap<Arc<str>, RejectedVersion>,
@@ -349,17 +349,21 @@ impl TypeState {
         let nack = rejection::read(text, &updated);
         if let Some(sent) = &as_sent {
             self.unrecorded.on_nack(sent, &nack);
+        } else if nack.rest == RestOfResponse::PartlyApplied {
+            // In SotW, any response replaces all that the proxy may have applied.
+            self.owes_response = true;
         }
-        let ParsedNack {
-            rejected_names,
-            rest_applied,
-        } = nack;
+        let ParsedNack { rejected_names, rest } = nack;
 
         let text: Arc<str> = Arc::from(text);
         let mut unapplied_updates = Vec::new();
         for item in items {
             let is_named = rejected_names.contains(&item.name);
-            let was_applied = rest_applied && !is_named;
+            let was_applied = match rest {
+                RestOfResponse::Applied => !is_named,
+                RestOfResponse::PartlyApplied => item.after.is_none(),
+                RestOfResponse::Unapplied => false,
+            };
             if was_applied || !self.subscription.wants(&item.name) {
                 continue;
             }

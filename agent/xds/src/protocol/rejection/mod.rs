@@ -8,13 +8,23 @@ use std::sync::Arc;
 use gateway_envoy_process::nack::{has_entry_for, mentions_name, taken_address};
 
 /// What can be read from the text of a rejection.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ParsedNack {
     /// The resources of the response that the text names as rejected. Empty: it names none.
     pub rejected_names: Vec<Arc<str>>,
-    /// Whether Envoy applied the rest of the response. It does so for clusters and listeners that it rejects one by
-    /// one; in every other case nothing after the first error was looked at.
-    pub rest_applied: bool,
+    /// What became of the other changes.
+    pub rest: RestOfResponse,
+}
+
+/// What Envoy has done with the changes of a rejected response that its error doesn't name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestOfResponse {
+    /// It has applied them. It rejects clusters and listeners one by one.
+    Applied,
+    /// It has applied the removals and the valid updates, but the error may not name all invalid ones.
+    PartlyApplied,
+    /// It has looked at nothing after the first error.
+    Unapplied,
 }
 
 /// The prefixes of Envoy's error when it processed a response resource by resource (`cds_api_helper.cc`, `lds_api.cc`).
@@ -28,28 +38,33 @@ const TRUNCATION_SUFFIX: &str = "...(truncated)";
 
 /// Parses `text`, Envoy's error message for a response that carried `names`.
 pub fn read(text: &str, names: &[Arc<str>]) -> ParsedNack {
-    if let [only] = names {
+    let Some(list) = per_resource_errors(text) else {
         return ParsedNack {
-            rejected_names: vec![Arc::clone(only)],
-            // The rest are removals. Envoy applies none if it can't decode the resource.
-            rest_applied: per_resource_errors(text).is_some(),
+            rejected_names: suspected_names(text, names),
+            rest: RestOfResponse::Unapplied,
         };
+    };
+
+    // Each entry is `NAME: message`, separated by ", " or a line break; a message may contain either.
+    let mut rejected_names: Vec<_> = names.iter().filter(|name| has_entry_for(list, name)).cloned().collect();
+    let is_complete = !rejected_names.is_empty() && !text.ends_with(TRUNCATION_SUFFIX);
+    if rejected_names.is_empty() {
+        rejected_names = suspected_names(text, names);
     }
-    if let Some(list) = per_resource_errors(text) {
-        // Each entry is `NAME: message`, separated by ", " or a line break; a message may contain either.
-        let rejected_names: Vec<_> = names.iter().filter(|name| has_entry_for(list, name)).cloned().collect();
-        if !rejected_names.is_empty() {
-            // A truncated list may omit further rejected resources.
-            return ParsedNack {
-                rejected_names,
-                rest_applied: !text.ends_with(TRUNCATION_SUFFIX),
-            };
-        }
+    let rest = if is_complete || rejected_names.len() == names.len() {
+        RestOfResponse::Applied
+    } else {
+        RestOfResponse::PartlyApplied
+    };
+    ParsedNack { rejected_names, rest }
+}
+
+/// The `names` that free text mentions, or the only one.
+fn suspected_names(text: &str, names: &[Arc<str>]) -> Vec<Arc<str>> {
+    if names.len() == 1 {
+        return names.to_vec();
     }
-    ParsedNack {
-        rejected_names: names.iter().filter(|name| mentions_name(text, name)).cloned().collect(),
-        rest_applied: false,
-    }
+    names.iter().filter(|name| mentions_name(text, name)).cloned().collect()
 }
 
 /// The list of errors in `text`, if Envoy processed the response resource by resource.
@@ -71,15 +86,13 @@ pub fn is_port_in_use(text: &str, name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use super::RestOfResponse::{Applied, PartlyApplied, Unapplied};
     use super::*;
 
-    fn parse(text: &str, names: &[&str]) -> (Vec<String>, bool) {
+    fn parse(text: &str, names: &[&str]) -> (Vec<String>, RestOfResponse) {
         let names: Vec<Arc<str>> = names.iter().map(|name| Arc::from(*name)).collect();
-        let ParsedNack {
-            rejected_names,
-            rest_applied,
-        } = read(text, &names);
-        (rejected_names.iter().map(ToString::to_string).collect(), rest_applied)
+        let ParsedNack { rejected_names, rest } = read(text, &names);
+        (rejected_names.iter().map(ToString::to_string).collect(), rest)
     }
 
     #[test]
@@ -88,26 +101,29 @@ mod tests {
                     infra/edge/https: bad key\n";
         assert_eq!(
             parse(text, &["infra/edge/http", "infra/edge/https", "infra/edge/tcp"]),
-            (vec!["infra/edge/http".into(), "infra/edge/https".into()], true)
+            (vec!["infra/edge/http".into(), "infra/edge/https".into()], Applied)
         );
         let text = "Error adding/updating cluster(s) a/b: no such host, c: unknown";
         assert_eq!(
             parse(text, &["a", "a/b", "b", "c", "d"]),
-            (vec!["a/b".into(), "c".into()], true)
+            (vec!["a/b".into(), "c".into()], Applied)
         );
     }
 
     #[test]
     fn truncated_nack_does_not_prove_the_rest_was_applied() {
         let text = "Error adding/updating listener(s) a: bad key\nb: ba...(truncated)";
-        assert_eq!(parse(text, &["a", "b", "c"]), (vec!["a".into(), "b".into()], false));
+        assert_eq!(
+            parse(text, &["a", "b", "c"]),
+            (vec!["a".into(), "b".into()], PartlyApplied)
+        );
     }
 
     #[test]
     fn nack_of_a_single_resource_blames_it_without_its_name() {
         assert_eq!(
             parse("missing closing ): a(", &["infra/edge/http"]),
-            (vec!["infra/edge/http".into()], false)
+            (vec!["infra/edge/http".into()], Unapplied)
         );
     }
 
@@ -121,7 +137,10 @@ mod tests {
             .0,
             ["infra/edge/http"]
         );
-        assert_eq!(parse("duplicate cluster a.", &["a", "b"]), (vec!["a".into()], false));
+        assert_eq!(
+            parse("duplicate cluster a.", &["a", "b"]),
+            (vec!["a".into()], Unapplied)
+        );
     }
 
     #[test]
@@ -142,6 +161,6 @@ mod tests {
 
     #[test]
     fn nack_without_a_name_blames_none_of_several_resources() {
-        assert_eq!(parse("missing closing ): a(b", &["r1", "r2"]), (vec![], false));
+        assert_eq!(parse("missing closing ): a(b", &["r1", "r2"]), (vec![], Unapplied));
     }
 }

@@ -3,19 +3,24 @@
 //! Envoy applies the valid clusters or listeners of such a response, and its removals, but records none of their versions.
 //! So it would report them to its next stream as they were before. A response of their own repeats them exactly as they
 //! were sent: Envoy then rebuilds nothing, and records them.
+//!
+//! An update that a truncated error doesn't name may or may not have been applied. It is not repeated: the proxy gets what
+//! the snapshot has for that name, even if the proxy had the same before.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_xds::table::{Resource, ResourceType};
 
-use super::ParsedNack;
+use super::{ParsedNack, RestOfResponse};
 use crate::protocol::response::Push;
 
 /// The changes of one type that the proxy has applied but not recorded.
 #[derive(Debug, Default)]
 pub(crate) struct UnrecordedChanges {
-    by_name: BTreeMap<Arc<str>, AppliedChange>,
+    applied: BTreeMap<Arc<str>, AppliedChange>,
+    /// The resources whose last update it may have applied.
+    uncertain: BTreeSet<Arc<str>>,
 }
 
 #[derive(Debug)]
@@ -28,38 +33,52 @@ enum AppliedChange {
 }
 
 impl UnrecordedChanges {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.by_name.is_empty()
+    pub(crate) fn needs_repetition(&self) -> bool {
+        !self.applied.is_empty()
+    }
+
+    pub(crate) fn is_uncertain(&self, name: &str) -> bool {
+        self.uncertain.contains(name)
     }
 
     pub(crate) fn on_ack(&mut self, sent: &Push) {
-        for resource in &sent.resources {
-            self.by_name.remove(&resource.name);
-        }
-        for name in &sent.removals {
-            self.by_name.remove(name);
+        let updated = sent.resources.iter().map(|resource| &resource.name);
+        for name in updated.chain(&sent.removals) {
+            self.applied.remove(name);
+            self.uncertain.remove(name);
         }
     }
 
     pub(crate) fn on_nack(&mut self, sent: &Push, nack: &ParsedNack) {
-        if !nack.rest_applied {
+        if nack.rest == RestOfResponse::Unapplied {
             return;
         }
         for resource in &sent.resources {
-            if !nack.rejected_names.contains(&resource.name) {
+            if nack.rejected_names.contains(&resource.name) {
+                continue;
+            }
+            if nack.rest == RestOfResponse::PartlyApplied {
+                self.applied.remove(&resource.name);
+                self.uncertain.insert(Arc::clone(&resource.name));
+            } else {
                 let update = AppliedChange::Update {
                     resource: Arc::clone(resource),
                     version_suffix: sent.version_suffixes.get(&resource.name).cloned(),
                 };
-                self.by_name.insert(Arc::clone(&resource.name), update);
+                self.note_applied(&resource.name, update);
             }
         }
         for name in &sent.removals {
-            self.by_name.insert(Arc::clone(name), AppliedChange::Removal);
+            self.note_applied(name, AppliedChange::Removal);
         }
     }
 
-    /// The response that repeats the changes.
+    fn note_applied(&mut self, name: &Arc<str>, change: AppliedChange) {
+        self.uncertain.remove(name);
+        self.applied.insert(Arc::clone(name), change);
+    }
+
+    /// The response that repeats the applied changes.
     pub(crate) fn take_repetition(&mut self, kind: ResourceType, nonce: String, version_info: String) -> Push {
         let mut push = Push {
             kind,
@@ -69,7 +88,7 @@ impl UnrecordedChanges {
             removals: Vec::new(),
             version_suffixes: BTreeMap::new(),
         };
-        for (name, change) in std::mem::take(&mut self.by_name) {
+        for (name, change) in std::mem::take(&mut self.applied) {
             match change {
                 AppliedChange::Update {
                     resource,
