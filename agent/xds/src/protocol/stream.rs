@@ -454,10 +454,7 @@ impl XdsStream {
 
         match error {
             None => {
-                state.has_unknown_resources = false;
-                if let Some(sent) = &flight.as_sent {
-                    state.unrecorded.on_ack(sent);
-                }
+                state.accept(&flight);
                 self.superseded.on_ack(nonce);
                 self.proxy.retry_after_ack(kind, &flight.items);
                 ProxyReply::Accepted {
@@ -472,7 +469,7 @@ impl XdsStream {
                     state.note_stored_secrets(&mut flight.items);
                 }
                 let sent: Vec<_> = flight.items.iter().filter_map(|item| item.after.clone()).collect();
-                let guilty = state.reject(flight, text, now);
+                let guilty = state.reject(flight, text, variant, now);
                 self.proxy.resend_unconfirmed_secrets(kind, &sent);
                 if kind == ResourceType::Listener
                     && self.reset_slots_for_retry(nonce)

@@ -300,16 +300,30 @@ fn listener_that_a_rejected_response_removed_is_restored_after_a_reconnect() {
 const TRUNCATED_NACK: &str = "Error adding/updating listener(s) b: bad...(truncated)";
 
 #[test]
-fn cluster_that_a_truncated_nack_omits_is_removed_if_it_was_deleted_meanwhile() {
+fn cluster_that_a_truncated_nack_omits_is_retained_and_removed_if_it_was_deleted_meanwhile() {
     let mut client = client();
     client.publish(&["cluster a 1", "cluster b 1"]);
     client.subscribe(Cluster, &[]);
     assert_eq!(client.publish(&["cluster b 1"]), NONE);
     assert_eq!(
         client.nack(Cluster, "Error adding/updating cluster(s) b: bad...(truncated)"),
-        ["cluster -a"]
+        ["cluster +a"]
     );
     assert_eq!(client.ack(Cluster), NONE);
+    assert_eq!(client.wait(RETENTION), ["cluster -a"]);
+    assert_eq!(client.ack(Cluster), NONE);
+}
+
+#[test]
+fn new_listener_that_a_truncated_nack_omits_is_removed_after_its_next_version_is_rejected() {
+    let mut client = client();
+    client.publish(&["listener a 1", "listener b 1"]);
+    client.subscribe(Listener, &[]);
+    assert_eq!(client.publish(&["listener a 2", "listener b 1"]), ["listener +a"]);
+    assert_eq!(client.nack(Listener, TRUNCATED_NACK), NONE);
+    assert_eq!(client.nack(Listener, "Error adding/updating listener(s) a: bad"), NONE);
+    assert_eq!(client.publish(&["listener b 1"]), ["listener -a"]);
+    assert_eq!(client.ack(Listener), NONE);
 }
 
 #[test]

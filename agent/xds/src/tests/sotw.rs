@@ -37,18 +37,19 @@ fn listener_from_before_a_reconnect_is_removed_although_its_replacement_was_reje
 }
 
 #[test]
-fn cluster_that_a_truncated_nack_omits_is_removed_if_it_was_deleted_meanwhile() {
+fn listener_that_a_truncated_nack_omits_is_restored_after_its_next_version_is_rejected() {
     let mut client = client();
-    client.publish(&["cluster c 1"]);
-    client.subscribe(Cluster, &[]);
-    client.ack(Cluster);
-    client.publish(&["cluster a 1", "cluster b 1", "cluster c 1"]);
-    assert_eq!(client.publish(&["cluster b 1", "cluster c 1"]), NONE);
-    assert_eq!(
-        client.nack(Cluster, "Error adding/updating cluster(s) b: bad...(truncated)"),
-        ["cluster +c"]
-    );
-    assert_eq!(client.ack(Cluster), NONE);
+    client.publish(&["listener a 1"]);
+    client.subscribe(Listener, &[]);
+    client.ack(Listener);
+    assert_eq!(client.publish(&["listener a 2", "listener b 1"]), ["listener +a +b"]);
+    assert_eq!(client.publish(&["listener a 3", "listener b 1"]), ["listener +a +b"]);
+    let truncated = "Error adding/updating listener(s) b: bad...(truncated)";
+    assert_eq!(client.nack(Listener, truncated), NONE);
+    let complete = "Error adding/updating listener(s) a: bad\nb: bad";
+    assert_eq!(client.nack(Listener, complete), NONE);
+    assert_eq!(client.publish(&["listener a 1", "listener b 1"]), ["listener +a"]);
+    assert_eq!(client.ack(Listener), NONE);
 }
 
 /// Other types carry what changed of what is asked for.

@@ -35,7 +35,7 @@ impl TypeState {
 
         let dirty: Vec<Arc<str>> = self.dirty.iter().cloned().collect();
         for name in dirty {
-            let needs_response = self.requested.contains(&name) || self.unrecorded.is_uncertain(&name);
+            let needs_response = self.requested.contains(&name) || self.uncertain.contains(&name);
             let known_version = self.known.version(&name);
 
             if let Some(wanted) = snapshot.table.of(kind).get(&name)
@@ -77,24 +77,29 @@ impl TypeState {
         self.rejected.remove(&name);
         let is_requested = self.requested.contains(&name);
         let is_known = self.known.has(&name);
+        let is_uncertain = self.uncertain.contains(&name);
         let is_kept = gate.retains && self.retained.get(&name) != Some(&RetentionPhase::Expired);
 
         if is_kept
             && is_requested
-            && matches!(kind, ResourceType::Endpoints | ResourceType::Secret)
+            && (is_uncertain || matches!(kind, ResourceType::Endpoints | ResourceType::Secret))
             && let Some(last) = self.known.sent(&name).or_else(|| gate.departed.get(&name))
         {
-            // A cluster, listener or filter that the proxy was sent earlier waits for it.
+            // A cluster, listener or filter that the proxy was sent earlier waits for it, or the proxy has yet to record it.
             changes.updates.push(Arc::clone(last));
             self.retained.insert(name, RetentionPhase::InUse);
         } else if is_kept && is_known && (!is_requested || kind == ResourceType::Route) {
             // Envoy would keep serving removed routes, and nothing would keep their clusters.
             self.settle(&name);
             self.retained.entry(name).or_insert(RetentionPhase::InUse);
-        } else if is_known || self.unrecorded.is_uncertain(&name) || (is_requested && variant == XdsVariant::Delta) {
+        } else if is_known || (is_requested && variant == XdsVariant::Delta) {
             // A proxy that isn't told that a resource doesn't exist waits for it until its timeout.
             changes.removals.push(name);
+        } else if is_uncertain && (variant == XdsVariant::Delta || !is_kept) {
+            // The proxy may have it. In SotW, one that routes may use goes with the next response.
+            changes.removals.push(name);
         } else {
+            self.uncertain.remove(&name);
             self.retained.remove(&name);
             self.settle(&name);
         }

@@ -141,12 +141,14 @@ pub(crate) struct TypeState {
     pub(crate) dirty: BTreeSet<Arc<str>>,
     /// Names that need a response even if the resource is unchanged or doesn't exist.
     pub(crate) requested: BTreeSet<Arc<str>>,
-    /// A response is owed even if it changes nothing, as after the first wildcard request.
+    /// A response is owed even if it is empty (first wildcard request).
     pub(crate) owes_response: bool,
     pub(crate) in_flight: VecDeque<InFlightResponse>,
     pub(crate) rejected: BTreeMap<Arc<str>, RejectedVersion>,
     pub(crate) suspects: VecDeque<Suspects>,
     pub(crate) unrecorded: UnrecordedChanges,
+    /// Names where `known` may be wrong, because a truncated NACK didn't say whether their update was applied.
+    pub(crate) uncertain: BTreeSet<Arc<str>>,
     pub(crate) held: BTreeMap<Arc<str>, Hold>,
     /// The part of `known` that the snapshot no longer has. It doesn't make the proxy count as behind.
     pub(crate) retained: BTreeMap<Arc<str>, RetentionPhase>,
@@ -328,9 +330,26 @@ impl TypeState {
         }
     }
 
+    /// Handles an ACK of `flight`.
+    pub(crate) fn accept(&mut self, flight: &InFlightResponse) {
+        self.has_unknown_resources = false;
+        for item in &flight.items {
+            self.uncertain.remove(&item.name);
+        }
+        if let Some(sent) = &flight.as_sent {
+            self.unrecorded.on_ack(sent);
+        }
+    }
+
     /// Handles a NACK of `flight`: the client keeps what it had. Returns the resources that the NACK names as the
     /// cause.
-    pub(crate) fn reject(&mut self, flight: InFlightResponse, text: &str, now: Instant) -> Vec<Arc<str>> {
+    pub(crate) fn reject(
+        &mut self,
+        flight: InFlightResponse,
+        text: &str,
+        variant: XdsVariant,
+        now: Instant,
+    ) -> Vec<Arc<str>> {
         let InFlightResponse {
             nonce: _,
             version: _,
@@ -349,9 +368,6 @@ impl TypeState {
         let nack = rejection::read(text, &updated);
         if let Some(sent) = &as_sent {
             self.unrecorded.on_nack(sent, &nack);
-        } else if nack.rest == RestOfResponse::PartlyApplied {
-            // In SotW, any response replaces all that the proxy may have applied.
-            self.owes_response = true;
         }
         let ParsedNack { rejected_names, rest } = nack;
 
@@ -364,8 +380,20 @@ impl TypeState {
                 RestOfResponse::PartlyApplied => item.after.is_none(),
                 RestOfResponse::Unapplied => false,
             };
-            if was_applied || !self.subscription.wants(&item.name) {
+            if was_applied {
+                self.uncertain.remove(&item.name);
                 continue;
+            }
+            if !self.subscription.wants(&item.name) {
+                continue;
+            }
+            if rest == RestOfResponse::PartlyApplied && !is_named {
+                self.uncertain.insert(Arc::clone(&item.name));
+                // Routes may use it, so its retention goes on. In SotW, an invalid one would be in every response.
+                if variant == XdsVariant::Delta && self.retained.contains_key(&item.name) {
+                    self.resend(item.name);
+                    continue;
+                }
             }
 
             if self.is_in_flight(&item.name) {

@@ -3,11 +3,8 @@
 //! Envoy applies the valid clusters or listeners of such a response, and its removals, but records none of their versions.
 //! So it would report them to its next stream as they were before. A response of their own repeats them exactly as they
 //! were sent: Envoy then rebuilds nothing, and records them.
-//!
-//! An update that a truncated error doesn't name may or may not have been applied. It is not repeated: the proxy gets what
-//! the snapshot has for that name, even if the proxy had the same before.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_xds::table::{Resource, ResourceType};
@@ -19,8 +16,6 @@ use crate::protocol::response::Push;
 #[derive(Debug, Default)]
 pub(crate) struct UnrecordedChanges {
     applied: BTreeMap<Arc<str>, AppliedChange>,
-    /// The resources whose last update it may have applied.
-    uncertain: BTreeSet<Arc<str>>,
 }
 
 #[derive(Debug)]
@@ -37,15 +32,10 @@ impl UnrecordedChanges {
         !self.applied.is_empty()
     }
 
-    pub(crate) fn is_uncertain(&self, name: &str) -> bool {
-        self.uncertain.contains(name)
-    }
-
     pub(crate) fn on_ack(&mut self, sent: &Push) {
         let updated = sent.resources.iter().map(|resource| &resource.name);
         for name in updated.chain(&sent.removals) {
             self.applied.remove(name);
-            self.uncertain.remove(name);
         }
     }
 
@@ -58,24 +48,19 @@ impl UnrecordedChanges {
                 continue;
             }
             if nack.rest == RestOfResponse::PartlyApplied {
+                // The repetition of an earlier change could undo this one.
                 self.applied.remove(&resource.name);
-                self.uncertain.insert(Arc::clone(&resource.name));
             } else {
                 let update = AppliedChange::Update {
                     resource: Arc::clone(resource),
                     version_suffix: sent.version_suffixes.get(&resource.name).cloned(),
                 };
-                self.note_applied(&resource.name, update);
+                self.applied.insert(Arc::clone(&resource.name), update);
             }
         }
         for name in &sent.removals {
-            self.note_applied(name, AppliedChange::Removal);
+            self.applied.insert(Arc::clone(name), AppliedChange::Removal);
         }
-    }
-
-    fn note_applied(&mut self, name: &Arc<str>, change: AppliedChange) {
-        self.uncertain.remove(name);
-        self.applied.insert(Arc::clone(name), change);
     }
 
     /// The response that repeats the applied changes.
