@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DeltaDiscoveryResponse};
-use gateway_envoy_process::nack::taken_address;
 use gateway_xds::table::{Resource, ResourceType};
 use gateway_xds::{PlainName, UsualName, with_usual_names};
 
@@ -22,6 +21,7 @@ use crate::protocol::proxy::ProxyState;
 use crate::protocol::proxy::superseded::SupersededSnapshots;
 use crate::protocol::proxy::type_state::TypeState;
 pub use crate::protocol::proxy::type_state::{RejectedVersion, ResendPolicy, XdsVariant};
+use crate::protocol::rejection::is_port_in_use;
 use crate::protocol::retention::Retention;
 use crate::protocol::retention::departed::DepartedResources;
 use crate::protocol::retention::gauges::SharedGauges;
@@ -294,8 +294,8 @@ impl XdsStream {
                 Some(state) if state.rejected.is_empty() => self.settled(kind).is_some(),
                 Some(state) => state
                     .rejected
-                    .values()
-                    .all(|rejected| taken_address(&rejected.text).is_some()),
+                    .iter()
+                    .all(|(name, rejected)| is_port_in_use(&rejected.text, name)),
                 None => !is_needed,
             };
             if !is_accepted {

@@ -407,6 +407,38 @@ fn a_rejected_listener_keeps_its_secrets() {
     assert_eq!(client.names_of(Secret), "s");
 }
 
+#[test]
+fn snapshot_counts_as_accepted_only_if_each_rejected_listener_has_a_port_in_use() {
+    let in_use = "cannot bind '0.0.0.0:10080': Address already in use";
+    for (second_error, is_accepted) in [(in_use, true), ("bad", false)] {
+        let mut client = FakeEnvoy::new(XdsVariant::Delta);
+        client.publish(&["listener a 1", "listener b 1"]);
+        client.subscribe(Listener, &[]);
+        client.nack(
+            Listener,
+            &format!("Error adding/updating listener(s) a: {in_use}\nb: {second_error}\n"),
+        );
+        assert_eq!(
+            client.stream.accepted_snapshot().is_some(),
+            is_accepted,
+            "{second_error}"
+        );
+    }
+}
+
+#[test]
+fn listener_whose_error_is_cut_by_truncation_is_retried_if_its_port_is_in_use() {
+    let start = "Error adding/updating listener(s)";
+    let in_use = "cannot bind '0.0.0.0:10080': Address already in use";
+    let mut client = FakeEnvoy::new(XdsVariant::Delta);
+    client.publish(&["listener a 1", "listener b 1"]);
+    client.subscribe(Listener, &[]);
+    let truncated = format!("{start} a: {in_use}\nb: cannot bi...(truncated)");
+    assert_eq!(client.nack(Listener, &truncated), ["listener +b"]);
+    assert_eq!(client.nack(Listener, &format!("{start} b: {in_use}\n")), NONE);
+    assert_eq!(client.wait(Duration::from_secs(1)), ["listener +a +b"]);
+}
+
 /// The port may become free.
 #[test]
 fn listener_whose_port_is_in_use_is_retried_with_backoff() {

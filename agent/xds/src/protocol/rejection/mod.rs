@@ -47,7 +47,13 @@ pub fn read(text: &str, names: &[Arc<str>]) -> ParsedNack {
 
     // Each entry is `NAME: message`, separated by ", " or a line break; a message may contain either.
     let mut rejected_names: Vec<_> = names.iter().filter(|name| has_entry_for(list, name)).cloned().collect();
-    let is_complete = !rejected_names.is_empty() && !text.ends_with(TRUNCATION_SUFFIX);
+    let is_truncated = text.ends_with(TRUNCATION_SUFFIX);
+    if is_truncated && rejected_names.len() > 1 {
+        // The last message may lack the cause. Its resource is sent again, and gets a whole one.
+        rejected_names.sort_by_cached_key(|name| separator_before_entry(list, name));
+        rejected_names.pop();
+    }
+    let is_complete = !rejected_names.is_empty() && !is_truncated;
     if rejected_names.is_empty() {
         rejected_names = suspected_names(text, names);
     }
@@ -57,6 +63,12 @@ pub fn read(text: &str, names: &[Arc<str>]) -> ParsedNack {
         RestOfResponse::PartlyApplied
     };
     ParsedNack { rejected_names, rest }
+}
+
+/// Where the entry of `name` follows another one in `list`. `None` for the first entry.
+fn separator_before_entry(list: &str, name: &str) -> Option<usize> {
+    let after_line = list.rfind(&format!("\n{name}: "));
+    after_line.max(list.rfind(&format!(", {name}: ")))
 }
 
 /// The `names` that free text mentions, or the only one.
@@ -113,10 +125,18 @@ mod tests {
     #[test]
     fn truncated_nack_does_not_prove_the_rest_was_applied() {
         let text = "Error adding/updating listener(s) a: bad key\nb: ba...(truncated)";
+        assert_eq!(parse(text, &["a", "b", "c"]), (vec!["a".into()], PartlyApplied));
+    }
+
+    #[test]
+    fn entry_that_truncation_cuts_counts_only_if_it_is_the_first() {
+        let text = "Error adding/updating cluster(s) b: bad, c: bad, a: ba...(truncated)";
         assert_eq!(
             parse(text, &["a", "b", "c"]),
-            (vec!["a".into(), "b".into()], PartlyApplied)
+            (vec!["b".into(), "c".into()], PartlyApplied)
         );
+        let text = "Error adding/updating cluster(s) b: ba...(truncated)";
+        assert_eq!(parse(text, &["a", "b"]), (vec!["b".into()], PartlyApplied));
     }
 
     #[test]
