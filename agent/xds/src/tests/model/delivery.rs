@@ -1,6 +1,6 @@
 //! The second invariant: each wait has a deadline or is reported, and a proxy that counts as current is current.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use gateway_xds::kept_names::{KeptNames, ProxyListeners};
@@ -53,8 +53,11 @@ pub(super) fn check_agreement(stream: &XdsStream, proxy: &Proxy, table: &XdsReso
         return fault("a wait has no end, and no rejection explains it", held(stream));
     }
 
-    if !proxy.has_paused_clusters() && !reports_all(proxy) {
-        return fault("a proxy would hide a change from its next stream", String::new());
+    for (kind, name) in unreported(proxy) {
+        // A limit in docs/operating/changes.md: after a truncated error, only the next version can be recorded.
+        if !proxy.has_paused_clusters() && !stream.stays_uncertain(kind, name) {
+            return fault("a proxy would hide a change from its next stream", name.to_owned());
+        }
     }
 
     let table = under_names_of(proxy, table);
@@ -135,11 +138,29 @@ fn under_names_of(proxy: &Proxy, table: &XdsResources) -> XdsResources {
 
 /// Whether `proxy` would report its clusters and listeners as they are. It leaves out what it has applied of a rejected response.
 pub(super) fn reports_all(proxy: &Proxy) -> bool {
-    [Kind::Cluster, Kind::Listener].into_iter().all(|kind| {
-        let accepted = proxy.names(kind).filter_map(|name| proxy.accepted(kind, name));
-        let reported = accepted.map(|resource| (&*resource.name, content_version(&resource.version)));
-        reported.eq(versions(proxy, kind))
-    })
+    unreported(proxy).is_empty()
+}
+
+/// The clusters and listeners that `proxy` would not report as they are.
+fn unreported(proxy: &Proxy) -> Vec<(ResourceType, &str)> {
+    let mut unreported = Vec::new();
+    for (kind, proxy_kind) in KINDS {
+        if !proxy_kind.is_wildcard() {
+            continue;
+        }
+        let has = versions(proxy, proxy_kind);
+        let mut names: BTreeSet<&str> = proxy.names(proxy_kind).map(|name| &**name).collect();
+        names.extend(has.keys());
+        for name in names {
+            let reported = proxy
+                .accepted(proxy_kind, name)
+                .map(|resource| content_version(&resource.version));
+            if reported != has.get(name).copied() {
+                unreported.push((kind, name));
+            }
+        }
+    }
+    unreported
 }
 
 /// The latest version that `proxy` has of each resource, without its slots.
