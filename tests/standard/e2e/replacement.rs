@@ -1,7 +1,5 @@
 //! Replacing a standalone Envoy or its agent loses no request and no external data.
 
-use std::path::PathBuf;
-
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::{Connection, get, loopback};
 use gateway_tests::host::StandaloneAgent;
@@ -21,12 +19,6 @@ fn gateway(workers: usize) -> String {
     gateway_with_envoy_proxy(&spec).replace("PORT", &ports::HTTP.to_string())
 }
 
-/// The directories of the Gateway's Envoy processes.
-fn envoys(host: &StandaloneAgent) -> std::io::Result<Vec<PathBuf>> {
-    let entries = std::fs::read_dir(host.state().join("fleets/infra_edge"))?;
-    entries.map(|entry| Ok(entry?.path())).collect()
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn replacing_envoy_and_undoing_that_across_an_agent_restart_loses_no_request() {
     let cart = EchoBackend::start("cart").await;
@@ -44,7 +36,7 @@ async fn replacing_envoy_and_undoing_that_across_an_agent_restart_loses_no_reque
     ];
 
     // An open connection keeps the first Envoy draining.
-    let first = envoys(&host).unwrap();
+    let first = host.envoy_directories().unwrap();
     let mut idle = Connection::open(loopback(ports::HTTP)).await.unwrap();
     host.write("gateway.yaml", &[&gateway(2)]);
     wait::until("the drain", async || {
@@ -65,7 +57,7 @@ async fn replacing_envoy_and_undoing_that_across_an_agent_restart_loses_no_reque
     assert_eq!(idle.send(&get("x/")).await.unwrap().status, 200);
     drop(idle);
     wait::until("the end of the second Envoy", async || {
-        if envoys(&host).unwrap() == first {
+        if host.envoy_directories().unwrap() == first {
             Ok(())
         } else {
             Err(host.log())

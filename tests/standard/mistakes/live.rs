@@ -134,10 +134,15 @@ impl LiveCase {
     fn check_views(&self) -> Result<(), String> {
         // The state is unknown until the proxy has the edit.
         let of_agent = poll("one diagnosis", || {
-            match views::agreed(&self.case, &self.agent(), "")? {
-                (_, None) => Err("no problem decides the state".to_owned()),
-                diagnosis => Ok(diagnosis),
+            let diagnosis = views::agreed(&self.case, &self.agent(), "")?;
+            if diagnosis.1.is_none() {
+                return Err("no problem decides the state".to_owned());
             }
+            // An edit of the bootstrap starts a second Envoy, which has yet to get the configuration.
+            if self.host.envoy_directories().is_ok_and(|envoys| envoys.len() > 1) {
+                return Err("one Envoy is replacing another".to_owned());
+            }
+            Ok(diagnosis)
         })?;
         let folder = tempfile::tempdir().expect("a folder");
         let bundle = folder.path().join("bundle.tar.gz").display().to_string();

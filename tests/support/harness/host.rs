@@ -136,6 +136,15 @@ impl StandaloneAgent {
         self.directory.path().join("state")
     }
 
+    /// The directories of the Envoy processes of the Gateway `infra/edge`. There are two while one replaces the other.
+    ///
+    /// # Errors
+    /// When that Gateway has never had an Envoy.
+    pub fn envoy_directories(&self) -> std::io::Result<Vec<PathBuf>> {
+        let entries = std::fs::read_dir(self.state().join("fleets/infra_edge"))?;
+        entries.map(|entry| Ok(entry?.path())).collect()
+    }
+
     /// What its API explains about that object.
     ///
     /// # Errors
