@@ -7,9 +7,9 @@ pub fn taken_address(error: &str) -> Option<&str> {
     why.starts_with("Address already in use").then_some(address)
 }
 
-/// Whether `name` heads one of the entries of `list`, which are `NAME: message`.
-pub fn has_entry_for(list: &str, name: &str) -> bool {
-    list.match_indices(name).any(|(at, _)| {
+/// Where the last entry of `name` starts in `list`, whose entries are `NAME: message`.
+pub fn entry_position(list: &str, name: &str) -> Option<usize> {
+    list.rmatch_indices(name).map(|(at, _)| at).find(|&at| {
         let (before, after) = around(list, at, name.len());
         (before.is_empty() || before.ends_with(", ") || before.ends_with('\n')) && after.starts_with(": ")
     })

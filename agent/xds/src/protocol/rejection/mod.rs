@@ -5,7 +5,7 @@ pub(super) mod unrecorded;
 
 use std::sync::Arc;
 
-use gateway_envoy_process::nack::{has_entry_for, mentions_name, taken_address};
+use gateway_envoy_process::nack::{entry_position, mentions_name, taken_address};
 
 /// What can be read from the text of a rejection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,29 +46,24 @@ pub fn read(text: &str, names: &[Arc<str>]) -> ParsedNack {
     };
 
     // Each entry is `NAME: message`, separated by ", " or a line break; a message may contain either.
-    let mut rejected_names: Vec<_> = names.iter().filter(|name| has_entry_for(list, name)).cloned().collect();
+    let mut rejected_names = names.to_vec();
+    rejected_names.retain(|name| entry_position(list, name).is_some());
     let is_truncated = text.ends_with(TRUNCATION_SUFFIX);
     if is_truncated && rejected_names.len() > 1 {
         // The last message may lack the cause. Its resource is sent again, and gets a whole one.
-        rejected_names.sort_by_cached_key(|name| separator_before_entry(list, name));
+        rejected_names.sort_by_cached_key(|name| entry_position(list, name));
         rejected_names.pop();
     }
     let is_complete = !rejected_names.is_empty() && !is_truncated;
     if rejected_names.is_empty() {
         rejected_names = suspected_names(text, names);
     }
-    let rest = if is_complete || rejected_names.len() == names.len() {
+    let rest = if is_complete {
         RestOfResponse::Applied
     } else {
         RestOfResponse::PartlyApplied
     };
     ParsedNack { rejected_names, rest }
-}
-
-/// Where the entry of `name` follows another one in `list`. `None` for the first entry.
-fn separator_before_entry(list: &str, name: &str) -> Option<usize> {
-    let after_line = list.rfind(&format!("\n{name}: "));
-    after_line.max(list.rfind(&format!(", {name}: ")))
 }
 
 /// The `names` that free text mentions, or the only one.
