@@ -261,14 +261,6 @@ impl XdsStream {
             .is_some_and(TypeState::has_unaccepted_changes)
     }
 
-    /// Whether a truncated NACK left the resource `name` in doubt, and its next version is held or rejected.
-    #[cfg(test)]
-    pub(crate) fn stays_uncertain(&self, kind: ResourceType, name: &str) -> bool {
-        self.proxy.types.get(&kind).is_some_and(|state| {
-            state.uncertain.contains(name) && (state.held.contains_key(name) || state.rejected.contains_key(name))
-        })
-    }
-
     /// How many resources of `kind` the proxy subscribes to; `None` if it never asked for the type.
     pub fn subscribed(&self, kind: ResourceType) -> Option<usize> {
         let state = self.proxy.types.get(&kind)?;

@@ -38,6 +38,8 @@ pub(crate) struct Proxy {
     phase: Phase,
     /// Whether a cluster or listener may have gone since the subscriptions were last compared with their users.
     has_lost_user: bool,
+    /// The resources that it applied of a response whose error it truncated, until it accepts a version or the removal.
+    in_doubt: BTreeSet<(Kind, Arc<str>)>,
 }
 
 impl Proxy {
@@ -51,6 +53,7 @@ impl Proxy {
             timing,
             phase: Phase::AwaitingClusters,
             has_lost_user: false,
+            in_doubt: BTreeSet::new(),
         }
     }
 
@@ -77,6 +80,11 @@ impl Proxy {
     pub(crate) fn stored_rejected(&self, name: &str) -> Option<&Arc<Received>> {
         let watch = self.subscriptions.get(Kind::Slot)?.watches.get(name)?;
         watch.stored_rejected.as_ref()
+    }
+
+    /// Whether it has applied a version of `name`, and truncated the error of that response.
+    pub(crate) fn is_in_doubt(&self, kind: Kind, name: &str) -> bool {
+        self.in_doubt.contains(&(kind, name.into()))
     }
 
     /// When to call [`Self::on_timer`].
@@ -120,8 +128,15 @@ impl Proxy {
 
         let mut error = self.apply(kind, &resources, &response.removed_resources, now).err();
         // Envoy truncates a long error. These are short, so the nonce selects some of them.
-        if response.nonce.ends_with(['0', '3', '7']) {
-            error = error.map(truncated_after_first_entry);
+        if response.nonce.ends_with(['0', '3', '7'])
+            && let Some((first_entry, _)) = error.as_ref().and_then(|error| error.split_once(": "))
+        {
+            error = Some(format!("{first_entry}: it...(truncated)"));
+            for resource in &resources {
+                if self.accepts(kind, resource) {
+                    self.in_doubt.insert((kind, Arc::clone(&resource.name)));
+                }
+            }
         }
         if error.is_some() {
             self.end_all_waits(kind);
@@ -223,12 +238,14 @@ impl Proxy {
             return;
         };
         for resource in resources {
+            self.in_doubt.remove(&(kind, Arc::clone(&resource.name)));
             let watch = subscription.watches.entry(Arc::clone(&resource.name)).or_default();
             watch.accepted = Some(resource);
             watch.is_ready = true;
         }
         // Envoy keeps a removed resource of any other type. It only stops waiting for a secret.
         for name in removed {
+            self.in_doubt.remove(&(kind, name.as_str().into()));
             if kind.is_wildcard() {
                 subscription.watches.remove(name.as_str());
             } else if kind == Kind::Secret
@@ -296,12 +313,5 @@ impl Proxy {
         }
         requests.append(&mut replies);
         requests
-    }
-}
-
-fn truncated_after_first_entry(error: String) -> String {
-    match error.split_once(": ") {
-        Some((start, _)) => format!("{start}: it...(truncated)"),
-        None => error,
     }
 }

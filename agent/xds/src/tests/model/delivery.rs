@@ -53,9 +53,10 @@ pub(super) fn check_agreement(stream: &XdsStream, proxy: &Proxy, table: &XdsReso
         return fault("a wait has no end, and no rejection explains it", held(stream));
     }
 
-    for (kind, name) in unreported(proxy) {
+    for (kind, proxy_kind, name) in unreported(proxy) {
         // A limit in docs/operating/changes.md: after a truncated error, only the next version can be recorded.
-        if !proxy.has_paused_clusters() && !stream.stays_uncertain(kind, name) {
+        let is_excused = proxy.is_in_doubt(proxy_kind, name) && is_held_or_rejected(stream, kind, name);
+        if !proxy.has_paused_clusters() && !is_excused {
             return fault("a proxy would hide a change from its next stream", name.to_owned());
         }
     }
@@ -142,7 +143,7 @@ pub(super) fn reports_all(proxy: &Proxy) -> bool {
 }
 
 /// The clusters and listeners that `proxy` would not report as they are.
-fn unreported(proxy: &Proxy) -> Vec<(ResourceType, &str)> {
+fn unreported(proxy: &Proxy) -> Vec<(ResourceType, Kind, &str)> {
     let mut unreported = Vec::new();
     for (kind, proxy_kind) in KINDS {
         if !proxy_kind.is_wildcard() {
@@ -156,7 +157,7 @@ fn unreported(proxy: &Proxy) -> Vec<(ResourceType, &str)> {
                 .accepted(proxy_kind, name)
                 .map(|resource| content_version(&resource.version));
             if reported != has.get(name).copied() {
-                unreported.push((kind, name));
+                unreported.push((kind, proxy_kind, name));
             }
         }
     }
@@ -185,6 +186,13 @@ fn versions(proxy: &Proxy, kind: Kind) -> BTreeMap<&str, &str> {
         .into_iter()
         .map(|resource| (&*resource.name, content_version(&resource.version)))
         .collect()
+}
+
+fn is_held_or_rejected(stream: &XdsStream, kind: ResourceType, name: &str) -> bool {
+    let is_held = stream
+        .held()
+        .any(|(held_kind, held_name, _)| held_kind == kind && **held_name == *name);
+    is_held || stream.rejected(kind).any(|(rejected, _)| **rejected == *name)
 }
 
 fn held(stream: &XdsStream) -> String {
