@@ -52,6 +52,52 @@ async fn port_in_use_is_reported_and_served_once_it_is_free() {
     .await;
 }
 
+/// Envoy truncates the error at 4,096 bytes, in the middle of one listener's message.
+#[tokio::test]
+async fn ports_in_use_that_a_truncated_nack_omits_are_served_once_they_are_free() {
+    let taken: Vec<u16> = (0..56).map(ports::listener).collect();
+    let mut holders = Vec::new();
+    let mut listeners = Vec::new();
+    for &port in &taken {
+        holders.push(std::net::TcpListener::bind(("0.0.0.0", port)).unwrap());
+        listeners.push(format!(
+            "{{name: with-a-long-name-{port}, protocol: HTTP, port: {port}}}"
+        ));
+    }
+    listeners.push(format!("{{name: free, protocol: HTTP, port: {}}}", ports::HTTP));
+    let (class, _) = GATEWAY.split_once("---").unwrap();
+    let gateway = format!(
+        "
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {{name: edge, namespace: infra}}
+spec: {{gatewayClassName: eg, listeners: [{}]}}",
+        listeners.join(", ")
+    );
+    let host = StandaloneAgent::start(AGENT, &envoy::binary(), &[class, &gateway]);
+    let wait_until_open = async |port: u16| {
+        get("x/")
+            .send_until(port, |response| response.status == 404, || host.log())
+            .await
+    };
+
+    wait_until_open(ports::HTTP).await;
+    wait::until("a NACK that ends before the cause of its last entry", async || {
+        let log = host.log();
+        let before_cut = log.split_once("...(truncated)").map(|(before, _)| before);
+        match before_cut.and_then(|text| text.rsplit_once("with-a-long-name-")) {
+            Some((_, entry)) if entry.contains(": ") && !entry.contains("already in use") => Ok(()),
+            _ => Err(log),
+        }
+    })
+    .await;
+
+    drop(holders);
+    for port in taken {
+        wait_until_open(port).await;
+    }
+}
+
 #[tokio::test]
 async fn running_gateway_keeps_its_port_when_a_new_gateway_claims_it() {
     let program = envoy::binary();
