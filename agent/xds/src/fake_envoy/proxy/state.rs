@@ -38,7 +38,7 @@ pub(crate) struct Proxy {
     phase: Phase,
     /// Whether a cluster or listener may have gone since the subscriptions were last compared with their users.
     has_lost_user: bool,
-    /// The resources that it applied of a response whose error it truncated, until it accepts a version or the removal.
+    /// The resources whose last applied change was an update in a response with a truncated error, on this stream.
     in_doubt: BTreeSet<(Kind, Arc<str>)>,
 }
 
@@ -82,7 +82,7 @@ impl Proxy {
         watch.stored_rejected.as_ref()
     }
 
-    /// Whether it has applied a version of `name`, and truncated the error of that response.
+    /// Whether a truncated error hides that it has applied its version of `name`.
     pub(crate) fn is_in_doubt(&self, kind: Kind, name: &str) -> bool {
         self.in_doubt.contains(&(kind, name.into()))
     }
@@ -102,6 +102,7 @@ impl Proxy {
     }
 
     pub(crate) fn on_new_stream(&mut self) -> Vec<DeltaDiscoveryRequest> {
+        self.in_doubt.clear();
         for subscription in &mut self.subscriptions.0 {
             subscription.on_new_stream();
         }
@@ -127,16 +128,15 @@ impl Proxy {
         }
 
         let mut error = self.apply(kind, &resources, &response.removed_resources, now).err();
-        // Envoy truncates a long error. These are short, so the nonce selects some of them.
-        if response.nonce.ends_with(['0', '3', '7'])
-            && let Some((first_entry, _)) = error.as_ref().and_then(|error| error.split_once(": "))
-        {
-            error = Some(format!("{first_entry}: it...(truncated)"));
-            for resource in &resources {
-                if self.accepts(kind, resource) {
-                    self.in_doubt.insert((kind, Arc::clone(&resource.name)));
-                }
+        match error.as_ref().map(|error| error.split_once(": ")) {
+            // Envoy truncates a long error. These are short, so the nonce selects some of them.
+            Some(Some((first_entry, _))) if response.nonce.ends_with(['0', '3', '7']) => {
+                error = Some(format!("{first_entry}: it...(truncated)"));
+                self.record_doubts(kind, &resources, &response.removed_resources, true);
             }
+            // An error without entries rejects the whole response.
+            Some(None) => {}
+            Some(Some(_)) | None => self.record_doubts(kind, &resources, &response.removed_resources, false),
         }
         if error.is_some() {
             self.end_all_waits(kind);
@@ -201,6 +201,24 @@ impl Proxy {
         if errors.is_empty() { Ok(()) } else { Err(error) }
     }
 
+    /// Records whether the reply to a response shows which of its changes were applied.
+    fn record_doubts(&mut self, kind: Kind, resources: &[Arc<Received>], removed: &[String], is_truncated: bool) {
+        for resource in resources {
+            if !self.accepts(kind, resource) {
+                continue;
+            }
+            let key = (kind, Arc::clone(&resource.name));
+            if is_truncated {
+                self.in_doubt.insert(key);
+            } else {
+                self.in_doubt.remove(&key);
+            }
+        }
+        for name in removed {
+            self.in_doubt.remove(&(kind, name.as_str().into()));
+        }
+    }
+
     fn accepts(&self, kind: Kind, resource: &Received) -> bool {
         // Envoy doesn't look at a config that it has stored.
         let stored = self.stored_rejected(&resource.name);
@@ -238,14 +256,12 @@ impl Proxy {
             return;
         };
         for resource in resources {
-            self.in_doubt.remove(&(kind, Arc::clone(&resource.name)));
             let watch = subscription.watches.entry(Arc::clone(&resource.name)).or_default();
             watch.accepted = Some(resource);
             watch.is_ready = true;
         }
         // Envoy keeps a removed resource of any other type. It only stops waiting for a secret.
         for name in removed {
-            self.in_doubt.remove(&(kind, name.as_str().into()));
             if kind.is_wildcard() {
                 subscription.watches.remove(name.as_str());
             } else if kind == Kind::Secret
