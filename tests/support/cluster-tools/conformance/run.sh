@@ -90,7 +90,7 @@ flags=(
   --organization=gateway-agent --project=gateway-agent --url=https://github.com/gateway-agent/gateway-agent
   --version="v$version" --contact=https://github.com/gateway-agent/gateway-agent/issues
 )
-[ -z "$REPORT" ] || { mkdir -p "$(dirname "$REPORT")"; flags+=(--report-output="$PWD/$REPORT"); }
+[ -z "$REPORT" ] || { mkdir -p "$(dirname "$REPORT")"; flags+=(--report-output="$(readlink -f "$REPORT")"); }
 
 echo "running the suite; its log goes to $LOG"
 status=0
