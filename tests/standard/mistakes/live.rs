@@ -139,7 +139,8 @@ impl LiveCase {
                 return Err("no problem decides the state".to_owned());
             }
             // An edit of the bootstrap starts a second Envoy, which has yet to get the configuration.
-            if self.host.envoy_directories().is_ok_and(|envoys| envoys.len() > 1) {
+            let envoys = self.host.envoy_directories().map_err(|error| error.to_string())?;
+            if envoys.len() > 1 {
                 return Err("one Envoy is replacing another".to_owned());
             }
             Ok(diagnosis)

@@ -136,13 +136,17 @@ impl StandaloneAgent {
         self.directory.path().join("state")
     }
 
-    /// The directories of the Envoy processes of the Gateway `infra/edge`. There are two while one replaces the other.
+    /// The directories of the Envoy processes of the Gateway `infra/edge`. There are two while one replaces the other,
+    /// and none if that Gateway has no Envoy.
     ///
     /// # Errors
-    /// When that Gateway has never had an Envoy.
+    /// When the state directory can't be read.
     pub fn envoy_directories(&self) -> std::io::Result<Vec<PathBuf>> {
-        let entries = std::fs::read_dir(self.state().join("fleets/infra_edge"))?;
-        entries.map(|entry| Ok(entry?.path())).collect()
+        let fleet = self.state().join("fleets/infra_edge");
+        if !fleet.try_exists()? {
+            return Ok(Vec::new());
+        }
+        std::fs::read_dir(fleet)?.map(|entry| Ok(entry?.path())).collect()
     }
 
     /// What its API explains about that object.
