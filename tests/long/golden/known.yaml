@@ -542,7 +542,8 @@
   differences:
     - '^routes \S+\.typedPerFilterConfig\.envoy\.filters\.http\.custom_response/kept_headers: not wanted, got \{"@type": "\S+\.FilterConfig", "config": \{\}\}$'
     - '^listeners \S+\.httpFilters\[envoy\.filters\.http\.custom_response/kept_headers\]: not wanted before envoy\.filters\.http\.(?!custom_response)\S+, got \{"disabled": true, "name": "\S+", "typedConfig": \{"@type": "\S+\.header_to_metadata\.v3\.Config", "responseRules":'
-    - '^listeners \S+\.custom_response/\S+\.action\.typedConfig\.responseHeadersToAdd: not wanted, got \[(\{"appendAction": "ADD_IF_ABSENT", "header": \{"key": "([a-z-]+)", "value": "%(DYNAMIC_METADATA\(replaced_response:|REQ\(x-replaced-response-)\2\)%"\}\}(, )?)+\]$'
+    - '^listeners \S+\.custom_response/\S+\.action\.typedConfig\.responseHeadersToAdd: not wanted, got \[(\{"appendAction": "OVERWRITE_IF_EXISTS_OR_ADD", "header": \{"key": "([a-z-]+)", "value": "%DYNAMIC_METADATA\(replaced_response:\2\)%"\}\}(, )?)+\]$'
+    - '^listeners \S+\.custom_response/\S+\.action\.typedConfig\.responseHeadersToAdd: not wanted, got \[(\{"appendAction": "ADD_IF_ABSENT", "header": \{"key": "([a-z-]+)", "value": "%REQ\(x-replaced-response-\2\)%"\}\}(, )?)+\]$'
     - '^listeners \S+\.custom_response/\S+\.action\.typedConfig\.responseHeadersToAdd: [1-9] items wanted, got (9|1\d)$'
     - '^listeners \S+\.custom_response/\S+\.action\.typedConfig\.requestHeadersToAdd: not wanted, got \[(\{"appendAction": "OVERWRITE_IF_EXISTS_OR_ADD", "header": \{"key": "x-replaced-response-([a-z-]+)", "value": "%DYNAMIC_METADATA\(replaced_response:\2\)%"\}, "keepEmptyValue": true\}, )+\{"appendAction": "OVERWRITE_IF_EXISTS_OR_ADD", "header": \{"key": "x-envoy-ip-tags", "value": "replaced,[A-Z_%,]+"\}\}\]$'
 - why: 'compat: the `redirect` of a `responseOverride`'
@@ -1383,6 +1384,8 @@
   cases: ^xds/clienttrafficpolicy-headers-with-envoyextensionpolicy-on-set-section-0217$
   differences:
     - '^listeners infra/gw/app/more/extra\.defaultFilterChain\.filters\[0\]\.typedConfig\.localReplyConfig: not wanted, got \{"mappers": '
+    - '^listeners infra/gw/app/more/extra\.\S+\.httpFilters\[envoy\.filters\.http\.late_headers\]: not wanted before envoy\.filters\.http\.router, got \{"disabled": true, '
+    - '^routes infra/gw/app/more/extra\.\S+\.typedPerFilterConfig\.envoy\.filters\.http\.late_headers: not wanted, got \{"@type": "\S+\.FilterConfig", "config": \{\}\}$'
 - why: 'compat: a value that fails Envoy''s proto validation'
   cases: ^translate/(backendtrafficpolicy-status-fault-injection|securitypolicy-ext-auth-on-listenerset-0990)$
   differences:

@@ -7,7 +7,7 @@ use gateway_tests::client::{TestRequest, TestResponse, get};
 use gateway_tests::manifests::{http_route, service};
 use tokio::net::TcpListener;
 
-use crate::{GatewayFixture, policy, route_with_traffic_policy};
+use crate::{GatewayFixture, gateway_with_envoy_proxy, policy, route_with_traffic_policy};
 
 const ORIGIN: &str = "https://ui.example.com";
 const CORS: &str = "  cors: {allowOrigins: ['https://ui.example.com'], allowCredentials: true}";
@@ -121,6 +121,50 @@ async fn page_keeps_challenge_cors_and_retry_headers(program: &Path) {
     assert_eq!(hidden.header("www-authenticate"), None, "{hidden:?}");
     assert_eq!(hidden.header("retry-after"), Some("5"), "{hidden:?}");
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
+}
+
+test_on_both_envoys!(kept_header_has_each_value_once_in_either_filter_order);
+async fn kept_header_has_each_value_once_in_either_filter_order(program: &Path) {
+    const LATE: &str = "
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: ClientTrafficPolicy
+metadata: {name: late, namespace: infra}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
+  headers:
+    lateResponseHeaders:
+      add: [{name: allow, value: LATE}, {name: access-control-allow-origin, value: '*'}, {name: vary, value: late}]
+      addIfAbsent: [{name: retry-after, value: '1'}]
+";
+    const RULE: &str = "  hostnames: [shop.example.com]
+  rules:
+  - filters: [{type: ResponseHeaderModifier, responseHeaderModifier: {add: [{name: allow, value: RULE}]}}]
+    backendRefs: [{name: failing, port: 80}]";
+    const PAGE_FIRST: &str =
+        "filterOrder: [{name: envoy.filters.http.custom_response, after: envoy.filters.http.header_mutation}]";
+
+    let page = replace_errors("response: {body: {inline: sorry}, header: {set: [{name: Vary, value: page}]}}");
+    let documents = [
+        failing_service().await,
+        LATE.to_owned(),
+        http_route("shop", RULE),
+        policy("BackendTrafficPolicy", "shop", &page),
+    ];
+    for proxy in ["", PAGE_FIRST] {
+        let gateway = gateway_with_envoy_proxy(proxy);
+        let mut fixture = GatewayFixture::with_gateway(&gateway, &documents.each_ref().map(String::as_str)).await;
+        fixture.restart_envoy(program);
+        let is_page = |response: &TestResponse| response.body == "sorry";
+        let response = fixture.wait_for_response(&get("shop.example.com/405"), is_page).await;
+        for (name, values) in [
+            ("allow", "POST,RULE,LATE"),
+            ("access-control-allow-origin", "*"),
+            ("vary", "page,late"),
+            ("retry-after", "120"),
+        ] {
+            assert_eq!(response.values(name).join(","), values, "{name} with {proxy}");
+        }
+    }
 }
 
 test_on_both_envoys!(page_from_a_route_without_a_policy_has_the_status_of_the_redirect);

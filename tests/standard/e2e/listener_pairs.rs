@@ -249,8 +249,9 @@ async fn http3_with_each_tls_setting_loads_or_stays_off_with_a_warning(program: 
 test_on_both_envoys!(http3_with_each_tls_setting_loads_or_stays_off_with_a_warning);
 
 async fn late_headers_apply_once_to_replaced_and_other_responses(program: &Path) {
-    let late = "headers: {lateResponseHeaders: {set: [{name: x-set, value: late}], add: [{name: x-add, value: late}], \
-                addIfAbsent: [{name: x-absent, value: late}], remove: [x-own], removeOnMatch: [{type: Prefix, value: x-route}]}}";
+    let late = "headers: {lateResponseHeaders: {set: [{name: x-set, value: late}, {name: x-read, value: 'late%RESP(x-read)%'}], \
+                addIfAbsent: [{name: x-absent, value: late}, {name: content-type, value: late}], \
+                add: [{name: x-add, value: late}], remove: [x-own], removeOnMatch: [{type: Prefix, value: x-route}]}}";
     let route = |name: &str| {
         let filter = "{type: ResponseHeaderModifier, responseHeaderModifier: {set: [{name: x-route, value: a}, {name: x-set, value: a}]}}";
         let rule = format!("{{filters: [{filter}], backendRefs: [{{name: cart, port: 80}}]}}");
@@ -269,7 +270,11 @@ async fn late_headers_apply_once_to_replaced_and_other_responses(program: &Path)
         )
     };
     let abort = "  faultInjection: {abort: {httpStatus: 418, percentage: 100}}";
+    // The backend never answers as a processor, so Envoy replaces its response with a 504.
+    let process = "  extProc: [{backendRefs: [{name: cart, port: 80}], processingMode: {response: {}}}]";
     let documents = [
+        route("processed"),
+        policy("EnvoyExtensionPolicy", "processed", process),
         route("replaced"),
         policy("BackendTrafficPolicy", "replaced", &replace(200)),
         route("local"),
@@ -280,29 +285,31 @@ async fn late_headers_apply_once_to_replaced_and_other_responses(program: &Path)
     let (mut fixture, [port]) =
         start_with_client_policies(HTTP, [late], &documents.each_ref().map(String::as_str)).await;
     fixture.restart_envoy(program);
-    for (path, status) in [("", 200), ("replaced", 503), ("local", 418), ("both", 503)] {
+    for (path, status) in [
+        ("", 200),
+        ("replaced", 503),
+        ("local", 418),
+        ("both", 503),
+        ("processed", 504),
+    ] {
         let is_expected = |response: &gateway_tests::client::TestResponse| {
             response.status == status && (status != 503 || response.body == "soon")
         };
         let response = get(&format!("{URL}{path}"))
             .send_until(port, is_expected, || fixture.envoy.log())
             .await;
-        let values = |name: &str| -> Vec<&str> {
-            response
-                .headers
-                .iter()
-                .filter(|(key, _)| key == name)
-                .map(|(_, value)| value.as_str())
-                .collect()
-        };
-        for name in ["x-set", "x-add", "x-absent"] {
+        let values = |name: &str| response.values(name);
+        for name in ["x-set", "x-read", "x-absent"] {
             assert_eq!(values(name), ["late"], "/{path} {name}");
         }
-        assert_eq!(
-            [values("x-own"), values("x-route")].concat(),
-            [] as [&str; 0],
-            "/{path}"
-        );
+        let added: &[&str] = if path == "processed" { &[] } else { &["late"] };
+        assert_eq!(values("x-add"), added, "/{path}");
+        if path == "local" {
+            assert_eq!(values("content-type"), ["text/plain"]);
+        }
+        // An extension may read the rule's header, so the route keeps it, and Envoy adds it to the replacement.
+        let left: &[&str] = if path == "processed" { &["a"] } else { &[] };
+        assert_eq!([values("x-own"), values("x-route")].concat(), left, "/{path}");
     }
 }
 

@@ -292,12 +292,20 @@ impl Connection {
 }
 
 impl TestResponse {
-    /// The first value of a header (name in lower case).
+    /// The only value of a header (name in lower case).
+    ///
+    /// # Panics
+    /// When the response has several.
     pub fn header(&self, name: &str) -> Option<&str> {
-        self.headers
-            .iter()
-            .find(|(found, _)| found == name)
-            .map(|(_, value)| value.as_str())
+        let values = self.values(name);
+        assert!(values.len() <= 1, "{name} has several values: {values:?}");
+        values.first().copied()
+    }
+
+    /// All values of a header (name in lower case).
+    pub fn values(&self, name: &str) -> Vec<&str> {
+        let named = self.headers.iter().filter(|(found, _)| found == name);
+        named.map(|(_, value)| value.as_str()).collect()
     }
 
     /// One field of the request as the backend echoed it (see [`crate::echo::serve`]); null if no echo backend

@@ -176,6 +176,7 @@ const EVALUATORS: &[(&str, Evaluator)] = &[
     ("dynamic_forward_proxy", Evaluator::Unreported),
     ("alternate_protocols_cache", Evaluator::Unreported),
     ("body_length", Evaluator::Unreported),
+    ("late_headers", Evaluator::Unreported),
     ("recomputed_route", Evaluator::PerRoute(recomputed_route)),
     ("router", Evaluator::Always(router)),
 ];

@@ -59,7 +59,7 @@ pub(crate) fn filter<M: Message + Name>(name: &str, config: &M) -> HttpFilter {
 }
 
 /// A filter that runs only for routes that have a config for it.
-pub(super) fn disabled<M: Message + Name>(name: &str, config: &M) -> HttpFilter {
+pub(crate) fn disabled<M: Message + Name>(name: &str, config: &M) -> HttpFilter {
     HttpFilter {
         disabled: true,
         ..filter(name, config)
@@ -67,7 +67,7 @@ pub(super) fn disabled<M: Message + Name>(name: &str, config: &M) -> HttpFilter 
 }
 
 /// Enables the named filter for a route, without overriding its config.
-pub(super) fn enable(route: &mut Route, name: String) {
+pub(crate) fn enable(route: &mut Route, name: String) {
     route.typed_per_filter_config.insert(name, enabling_config());
 }
 

@@ -10,8 +10,8 @@ use gateway_ir::traffic::TrafficFeatures;
 use prost::Name as _;
 
 use self::kind::HttpFilterKind;
-use super::listener::header_mutation;
 use super::listener::source::{ChainListener, HcmSource};
+use super::listener::{header_mutation, late_headers};
 use super::message::encode::encode;
 use super::message::pb::hcm::HttpFilter;
 use super::message::pb::route::Route;
@@ -139,15 +139,13 @@ pub(super) fn http_filters(source: &HcmSource<'_>) -> Result<Vec<HttpFilter>, Bu
         of_kind.dedup_by(|later, first| later.name == first.name);
         // A filter's position must not depend on whether another route, perhaps another team's, needs its anchor.
         if of_kind.is_empty() && source.filter_order.iter().any(|rule| has_anchor(rule, kind)) {
-            of_kind.push(HttpFilter {
-                name: kind.name.to_owned(),
-                ..HttpFilter::default()
-            });
+            of_kind.push(placeholder(kind));
         }
         filters.append(&mut of_kind);
     }
     reorder(&mut filters, source.filter_order);
     filters.retain(|filter| filter.config_type.is_some());
+    late_headers::add_filter(source, &mut filters);
     extensions::body_length::add_filter(source, &mut filters);
     if let Some(guard) = source.listeners.first().and_then(|chained| chained.route_guard) {
         guard.add_filters(&mut filters);
@@ -161,6 +159,7 @@ pub(super) fn configure_route(route: &mut Route, source: &HttpRoute, listener: &
         (kind.route)(route, source, listener);
         (kind.route_in_fleet)(route, source, listener, options);
     }
+    late_headers::configure_route(route, source, listener);
 }
 
 /// Errors in a route's filter config. A route with any must not be served, as it would be unprotected. Routes that
@@ -266,6 +265,22 @@ const fn traffic_needs_filters(traffic: &TrafficFeatures) -> bool {
 fn has_anchor(rule: &FilterPosition, kind: &HttpFilterKind) -> bool {
     let anchor = rule.before.as_ref().or(rule.after.as_ref());
     anchor.is_some_and(|anchor| anchor.as_str() == kind.name)
+}
+
+/// Whether a request passes the filters of the kind `first` before those of `second`, with these `rules`.
+fn precedes(first: &HttpFilterKind, second: &HttpFilterKind, rules: &[FilterPosition]) -> bool {
+    let mut filters: Vec<HttpFilter> = ORDER.iter().map(placeholder).collect();
+    reorder(&mut filters, rules);
+    let position = |kind: &HttpFilterKind| filters.iter().position(|filter| filter.name == kind.name);
+    position(first) < position(second)
+}
+
+/// A filter without a config, which stands for its kind.
+fn placeholder(kind: &HttpFilterKind) -> HttpFilter {
+    HttpFilter {
+        name: kind.name.to_owned(),
+        ..HttpFilter::default()
+    }
 }
 
 /// Moves kinds of filters as the fleet's EnvoyProxy says, one rule after the other. All filters of a kind move together

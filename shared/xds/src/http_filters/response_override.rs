@@ -16,7 +16,9 @@ use gateway_ir::traffic::response_override::{
 };
 
 use crate::http_filters::kind::{self, HttpFilterKind};
-use crate::listener::late_headers::LateHeaders;
+use crate::http_filters::precedes;
+use crate::listener::header_mutation;
+use crate::listener::late_headers::{LateHeaders, name_of};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::cel::{CelMatcher, HttpAttributesCelMatchInput};
 use crate::message::encode::pack;
@@ -89,15 +91,23 @@ pub(super) const KIND: HttpFilterKind = HttpFilterKind {
 pub(super) const KEPT: HttpFilterKind =
     HttpFilterKind::new("envoy.filters.http.custom_response/kept_headers", copying_chain);
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
+/// The listener's late headers, as an override meets them.
+#[derive(Clone, Copy)]
+struct LateWrites<'a> {
+    headers: &'a LateHeaders,
+    /// Whether a response gets them before its headers are copied. Only `filterOrder` can prevent that.
+    are_in_copies: bool,
+}
+
+fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let used = chained.routes.iter().filter_map(|route| overridden(route));
     let distinct = kind::first_by_name(used, |policy| &policy.name);
-    let late = LateHeaders::from_listener(chained.listener)?;
+    let late = LateWrites {
+        headers: &LateHeaders::from_listener(chained.listener)?,
+        are_in_copies: precedes(&KEPT, &header_mutation::KIND, source.filter_order),
+    };
     // Routes whose override config can't be built are closed.
-    let mut filters: Vec<HttpFilter> = distinct
-        .iter()
-        .filter_map(|policy| filter(policy, &late).ok())
-        .collect();
+    let mut filters: Vec<HttpFilter> = distinct.iter().filter_map(|policy| filter(policy, late).ok()).collect();
 
     let mut rules = distinct.iter().flat_map(|policy| &policy.rules);
     if rules.any(|rule| rule.redirect.is_some()) {
@@ -151,7 +161,11 @@ fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
 /// Checks that the filter config of the route's response override can be built.
 fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
     if let Some(policy) = overridden(source) {
-        filter(policy, &LateHeaders::default())?;
+        let late = LateWrites {
+            headers: &LateHeaders::default(),
+            are_in_copies: true,
+        };
+        filter(policy, late)?;
     }
     Ok(())
 }
@@ -164,7 +178,7 @@ fn filter_name(source: &ResponseOverride) -> String {
     format!("{}/{}", KIND.name, source.name)
 }
 
-fn filter(source: &ResponseOverride, late: &LateHeaders) -> Result<HttpFilter, BuildError> {
+fn filter(source: &ResponseOverride, late: LateWrites<'_>) -> Result<HttpFilter, BuildError> {
     let matchers = source
         .rules
         .iter()
@@ -179,7 +193,7 @@ fn filter(source: &ResponseOverride, late: &LateHeaders) -> Result<HttpFilter, B
     Ok(kind::disabled(&filter_name(source), &config))
 }
 
-fn rule_matcher(source: &ResponseOverrideRule, late: &LateHeaders) -> Result<FieldMatcher, BuildError> {
+fn rule_matcher(source: &ResponseOverrideRule, late: LateWrites<'_>) -> Result<FieldMatcher, BuildError> {
     let ResponseOverrideRule {
         name,
         r#match,
@@ -405,18 +419,32 @@ fn redirect_policy(source: &Redirect) -> RedirectPolicy {
     }
 }
 
-/// Adds the listener's late headers, and then the kept headers that are still missing.
+/// Adds the kept headers that `policy` doesn't write itself, and the listener's late headers.
+///
+/// Envoy decides all writes of the list before it applies one, so no write can depend on an earlier one.
 fn with_other_headers(
     mut policy: LocalResponsePolicy,
     replaced: &CustomResponseMatch,
-    late: &LateHeaders,
+    late: LateWrites<'_>,
 ) -> LocalResponsePolicy {
+    let own = &mut policy.response_headers_to_add;
+    late.headers.drop_removed(own);
+
     let mut kept = kept_headers(replaced, policy.status_code.map(|status| status.value));
-    late.drop_removed(&mut kept);
-    late.drop_removed(&mut policy.response_headers_to_add);
-    policy.response_headers_to_add.extend(late.appended());
-    policy.response_headers_to_add.extend(kept);
+    late.headers.drop_removed(&mut kept);
+    kept.retain(|copy| !has_name_of(own, copy));
+
+    let mut appended = late.headers.appended();
+    if late.are_in_copies {
+        appended.retain(|write| !has_name_of(&kept, write));
+    }
+    own.extend(kept);
+    own.extend(appended);
     policy
+}
+
+fn has_name_of(headers: &[HeaderValueOption], other: &HeaderValueOption) -> bool {
+    headers.iter().any(|header| name_of(header) == name_of(other))
 }
 
 /// The headers that a response keeps from the `replaced` one. Without a `new_status`, it also keeps the status.
@@ -433,7 +461,7 @@ fn kept_headers(replaced: &CustomResponseMatch, new_status: Option<u32>) -> Vec<
     }
     names
         .into_iter()
-        .map(|name| header(name, copied_value(name), HeaderAppendAction::AddIfAbsent))
+        .map(|name| header(name, copied_value(name), HeaderAppendAction::OverwriteIfExistsOrAdd))
         .collect()
 }
 

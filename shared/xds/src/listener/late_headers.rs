@@ -1,8 +1,11 @@
 //! `lateResponseHeaders` on a response that a filter replaces. Envoy sends the replacement past all HTTP filters, so the
 //! filter that applies late headers never sees it.
 //!
-//! The connection manager's local reply config applies to it. That config also applies to local replies that do pass the
-//! filters, so it has only the headers that are the same when written twice. A response override writes the others itself.
+//! The connection manager's local reply config writes them instead. Envoy's other local replies do pass the filters, and
+//! must not get the headers twice. So a filter beside the router marks each response, and the config needs that mark.
+//!
+//! A response override keeps some headers, which may have their late values already. So the config has only the writes
+//! that append nothing, and the override writes the others itself.
 
 use std::collections::BTreeMap;
 
@@ -12,15 +15,59 @@ use regex::Regex;
 
 use super::header_mutation::late_response_mutations;
 use super::source::HcmSource;
+use crate::http_filters::kind;
 use crate::message::pb::accesslog::access_log_filter::FilterSpecifier;
-use crate::message::pb::accesslog::{AccessLogFilter, ComparisonFilter, StatusCodeFilter, comparison_filter};
+use crate::message::pb::accesslog::{AccessLogFilter, MetadataFilter};
+use crate::message::pb::core::HeaderValueOption;
 use crate::message::pb::core::header_value_option::HeaderAppendAction as Write;
-use crate::message::pb::core::{HeaderValueOption, RuntimeUInt32};
-use crate::message::pb::hcm::{LocalReplyConfig, ResponseMapper};
-use crate::message::pb::matcher::StringMatcher;
+use crate::message::pb::extensions::filters::http::header_to_metadata::v3::Config as HeaderToMetadata;
+use crate::message::pb::extensions::filters::http::header_to_metadata::v3::config::{KeyValuePair, Rule as CopyRule};
+use crate::message::pb::hcm::{HttpFilter, LocalReplyConfig, ResponseMapper};
+use crate::message::pb::matcher::metadata_matcher::{PathSegment, path_segment};
 use crate::message::pb::matcher::string_matcher::MatchPattern;
+use crate::message::pb::matcher::{MetadataMatcher, StringMatcher, ValueMatcher, value_matcher};
 use crate::message::pb::mutation_rules::header_mutation::Action;
+use crate::message::pb::route::Route;
+use crate::message::values::boolean;
 use crate::problem::BuildError;
+
+/// The name of the filter that marks responses.
+const MARKER: &str = "envoy.filters.http.late_headers";
+/// The mark is the first response's status, in this namespace and key of the dynamic metadata.
+const NAMESPACE: &str = "late_response_headers";
+const KEY: &str = "first_status";
+
+/// Adds the marker, if a route needs it, to `filters`, which are in their final order and end with the router.
+pub(crate) fn add_filter(source: &HcmSource<'_>, filters: &mut Vec<HttpFilter>) {
+    let mut listeners = source.listeners.iter();
+    if !listeners.any(|chained| chained.routes.iter().any(|route| needs_mark(route, chained.listener))) {
+        return;
+    }
+    let config = HeaderToMetadata {
+        response_rules: vec![CopyRule {
+            header: ":status".to_owned(),
+            on_header_present: Some(KeyValuePair {
+                metadata_namespace: NAMESPACE.to_owned(),
+                key: KEY.to_owned(),
+                ..KeyValuePair::default()
+            }),
+            ..CopyRule::default()
+        }],
+        ..HeaderToMetadata::default()
+    };
+    filters.insert(filters.len().saturating_sub(1), kind::disabled(MARKER, &config));
+}
+
+/// Turns the marker on for `route`, if it needs it.
+pub(crate) fn configure_route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
+    if needs_mark(source, listener) {
+        kind::enable(route, MARKER.to_owned());
+    }
+}
+
+fn needs_mark(route: &HttpRoute, listener: &HttpListener) -> bool {
+    may_replace_responses(route) && LateHeaders::from_listener(listener).is_ok_and(|late| !late.repeatable().is_empty())
+}
 
 /// The local reply config, if the listener has late headers and a route whose responses a filter can replace.
 pub(super) fn local_reply_config(source: &HcmSource<'_>) -> Result<Option<LocalReplyConfig>, BuildError> {
@@ -38,7 +85,7 @@ pub(crate) fn standing_local_reply_config(listener: &HttpListener) -> Result<Opt
     }
     Ok(Some(LocalReplyConfig {
         mappers: vec![ResponseMapper {
-            filter: Some(any_status()),
+            filter: Some(has_mark()),
             headers_to_add,
             ..ResponseMapper::default()
         }],
@@ -46,18 +93,22 @@ pub(crate) fn standing_local_reply_config(listener: &HttpListener) -> Result<Opt
     }))
 }
 
-/// A filter that matches every response.
-fn any_status() -> AccessLogFilter {
-    let at_least_zero = ComparisonFilter {
-        op: comparison_filter::Op::Ge.into(),
-        value: Some(RuntimeUInt32 {
-            default_value: 0,
-            runtime_key: "late_response_headers.min_status".to_owned(),
+/// A filter that matches a local reply if an earlier response has passed the marker.
+fn has_mark() -> AccessLogFilter {
+    let matcher = MetadataMatcher {
+        filter: NAMESPACE.to_owned(),
+        path: vec![PathSegment {
+            segment: Some(path_segment::Segment::Key(KEY.to_owned())),
+        }],
+        value: Some(ValueMatcher {
+            match_pattern: Some(value_matcher::MatchPattern::PresentMatch(true)),
         }),
+        invert: false,
     };
     AccessLogFilter {
-        filter_specifier: Some(FilterSpecifier::StatusCodeFilter(StatusCodeFilter {
-            comparison: Some(at_least_zero),
+        filter_specifier: Some(FilterSpecifier::MetadataFilter(MetadataFilter {
+            matcher: Some(matcher),
+            match_if_key_not_found: Some(boolean(false)),
         })),
     }
 }
@@ -170,7 +221,8 @@ impl NetWrites {
     }
 }
 
-fn name_of(write: &HeaderValueOption) -> String {
+/// The header's name, in lower case.
+pub(crate) fn name_of(write: &HeaderValueOption) -> String {
     write
         .header
         .as_ref()

@@ -29,6 +29,8 @@ jwt-remote lua-with-backend
 """.split()
 # A listener with these has two route configurations, one for TCP and one for QUIC.
 TWO_SOCKETS = ("client-http3", "client-proxy-protocol-optional")
+# Envoy itself responds to a probe of each.
+LOCAL_REPLIES = "basic-auth rate-limit direct-response redirect route-timeouts response-override ext-proc".split()
 
 
 def _alone(names: Iterable[str]) -> list[Sample]:
@@ -42,6 +44,12 @@ def _own(file: str) -> list[Sample]:
 def _pair(names: Iterable[str]) -> Sample:
     """Features on one route."""
     return Sample(tuple(features.load()[name] for name in names))
+
+
+def _late_headers() -> list[Sample]:
+    """Late response headers, alone and on each kind of local reply."""
+    alone = _own("late-headers")
+    return alone + [Sample(own.features + other.features) for own in alone for other in _alone(LOCAL_REPLIES)]
 
 
 def _pairs(count: int, seed: int) -> list[Sample]:
@@ -89,6 +97,7 @@ def everything(pairs: int, seed: int) -> list[Scene]:
         Samples("log-service", callers, Telemetry.LOG_SERVICE, hashes=False),
         Samples("raw-names", clusters, Telemetry.RAW_NAMES, hashes=False),
         Samples("lean", clusters, profile=Profile.LEAN),
+        Samples("late-headers", _late_headers()),
         Samples("two-sockets", [_pair(TWO_SOCKETS)]),
         *_split("pairs", _pairs(pairs, seed)),
     ]
