@@ -180,7 +180,7 @@ impl Series<'_> {
         let after = sum(later);
         let high = before.fraction() + (after.fraction() - before.fraction()) / 4.0;
         let onset = later.first().filter(|first| first.share.fraction() > high)?.start;
-        let episode = self.episode(later, high);
+        let episode = self.episode(later, before, high);
 
         let recent_start = self.recent_start()?.max(onset);
         let (_, recent) = later.split_at(later.partition_point(|slice| slice.start < recent_start));
@@ -212,8 +212,8 @@ impl Series<'_> {
         })
     }
 
-    /// The episode of `slices`, which begin with one whose fraction is above `high`.
-    fn episode(&self, slices: &[Slice], high: f64) -> HighEpisode {
+    /// The episode of `slices`, which begin with one whose fraction is above `high`, and follow the requests `before`.
+    fn episode(&self, slices: &[Slice], before: Share, high: f64) -> HighEpisode {
         let all = sum(slices);
         let evidence_of = |lull: Share| all.without(lull).evidence_above(lull);
         let mut episode = HighEpisode {
@@ -223,12 +223,16 @@ impl Series<'_> {
             ends_in_lull: false,
         };
         let mut lull = Share::default();
-        for slice in slices {
-            if slice.share.fraction() <= high {
+        for (index, slice) in slices.iter().enumerate() {
+            let evidence = evidence_of(lull);
+            let mut calm = before;
+            calm.add(lull);
+            // A few requests make an interval high by chance. They don't end a clear lull.
+            let is_stray = evidence >= LULL_EVIDENCE && !begins_with_rise(slices.split_at(index).1, calm, high);
+            if slice.share.fraction() <= high || is_stray {
                 lull.add(slice.share);
                 continue;
             }
-            let evidence = evidence_of(lull);
             if 2.0 * evidence >= LULL_EVIDENCE {
                 episode.longest_period = episode.longest_period.max(slice.end.saturating_sub(episode.end));
             }
@@ -242,6 +246,21 @@ impl Series<'_> {
         episode.ends_in_lull = evidence_of(lull) >= LULL_EVIDENCE;
         episode
     }
+}
+
+/// Whether `slices` begin with a stretch whose fraction is above `high`, and above that of `calm` by more than chance.
+fn begins_with_rise(slices: &[Slice], calm: Share, high: f64) -> bool {
+    let mut stretch = Share::default();
+    for slice in slices {
+        stretch.add(slice.share);
+        if stretch.fraction() <= high {
+            return false;
+        }
+        if stretch.evidence_above(calm) >= RISE_EVIDENCE {
+            return true;
+        }
+    }
+    false
 }
 
 /// Whether `earlier` has a stretch of `seconds` that was nearly as high as `raised`.

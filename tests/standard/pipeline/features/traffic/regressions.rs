@@ -236,3 +236,21 @@ fn silence_after_a_short_burst_is_a_note_with_the_last_request_and_the_rate() {
     let note = "no recent requests: the last was 40 s ago, after 5 a second; the history goes back 60 s";
     assert!(layer.summary.ends_with(note), "{layer:#?}");
 }
+
+#[test]
+fn stray_outcomes_do_not_revive_a_rise_that_has_ended_but_its_return_does() {
+    let shop = shop();
+    for (reply, verdict) in [(NOT_FOUND, "‼ EGX-5132"), (OK.after(900), "‼ EGX-5131")] {
+        let mut traffic = Recording::new(0);
+        traffic.send_evenly(1_500, 600, one_in(70, reply));
+        assert_ne!(traffic.edit().send_evenly(160, 600, |_| reply).verdict(&shop), "✓");
+        traffic.edit().send_evenly(600, 1_000, one_in(70, reply));
+
+        for number in 0..3 {
+            traffic.send_evenly(6, 1_000, one_in(6, reply));
+            assert_eq!(traffic.verdict(&shop), "✓", "after {number} strays");
+        }
+        traffic.send_evenly(30, 1_000, |number| if number % 4 == 0 { OK } else { reply });
+        assert_eq!(traffic.verdict(&shop), verdict);
+    }
+}
