@@ -135,6 +135,11 @@ spec:
     lateResponseHeaders:
       add: [{name: allow, value: LATE}, {name: access-control-allow-origin, value: '*'}, {name: vary, value: late}]
       addIfAbsent: [{name: retry-after, value: '1'}]
+      mutations:
+      - write: {header: {name: x-absent, value: first}, action: AddIfAbsent}
+      - write: {header: {name: x-absent, value: second}, action: Add}
+      - write: {header: {name: x-exists, value: first}, action: SetIfExists}
+      - write: {header: {name: x-exists, value: second}, action: Add}
 ";
     const RULE: &str = "  hostnames: [shop.example.com]
   rules:
@@ -143,7 +148,10 @@ spec:
     const PAGE_FIRST: &str =
         "filterOrder: [{name: envoy.filters.http.custom_response, after: envoy.filters.http.header_mutation}]";
 
-    let page = replace_errors("response: {body: {inline: sorry}, header: {set: [{name: Vary, value: page}]}}");
+    let own = "[{name: Vary, value: page}, {name: x-absent, value: page}, {name: x-exists, value: page}]";
+    let page = replace_errors(&format!(
+        "response: {{body: {{inline: sorry}}, header: {{set: {own}}}}}"
+    ));
     let documents = [
         failing_service().await,
         LATE.to_owned(),
@@ -161,6 +169,8 @@ spec:
             ("access-control-allow-origin", "*"),
             ("vary", "page,late"),
             ("retry-after", "120"),
+            ("x-absent", "page,second"),
+            ("x-exists", "first,second"),
         ] {
             assert_eq!(response.values(name).join(","), values, "{name} with {proxy}");
         }

@@ -18,7 +18,7 @@ use gateway_ir::traffic::response_override::{
 use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::http_filters::precedes;
 use crate::listener::header_mutation;
-use crate::listener::late_headers::{LateHeaders, name_of};
+use crate::listener::late_headers::{LateHeaders, has_name_of};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::cel::{CelMatcher, HttpAttributesCelMatchInput};
 use crate::message::encode::pack;
@@ -434,17 +434,13 @@ fn with_other_headers(
     late.headers.drop_removed(&mut kept);
     kept.retain(|copy| !has_name_of(own, copy));
 
-    let mut appended = late.headers.appended();
+    let mut appended = late.headers.appended(own);
     if late.are_in_copies {
         appended.retain(|write| !has_name_of(&kept, write));
     }
     own.extend(kept);
     own.extend(appended);
     policy
-}
-
-fn has_name_of(headers: &[HeaderValueOption], other: &HeaderValueOption) -> bool {
-    headers.iter().any(|header| name_of(header) == name_of(other))
 }
 
 /// The headers that a response keeps from the `replaced` one. Without a `new_status`, it also keeps the status.

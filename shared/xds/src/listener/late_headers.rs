@@ -4,8 +4,8 @@
 //! The connection manager's local reply config writes them instead. Envoy's other local replies do pass the filters, and
 //! must not get the headers twice. So a filter beside the router marks each response, and the config needs that mark.
 //!
-//! A response override keeps some headers, which may have their late values already. So the config has only the writes
-//! that append nothing, and the override writes the others itself.
+//! A response override keeps some headers, which may have their late values already. So the config has only the headers
+//! whose values don't pile up when written twice, and the override writes the others itself.
 
 use std::collections::BTreeMap;
 
@@ -139,13 +139,25 @@ impl LateHeaders {
         headers.retain(|header| !self.0.iter().any(|action| removes(action, &name_of(header))));
     }
 
-    /// The writes that are missing from the local reply config.
-    pub(crate) fn appended(&self) -> Vec<HeaderValueOption> {
+    /// The writes that are missing from the local reply config, for a response that also gets the headers `own`.
+    pub(crate) fn appended(&self, own: &[HeaderValueOption]) -> Vec<HeaderValueOption> {
         let headers = self.net_writes().filter(|net| !net.is_repeatable());
-        headers.flat_map(|net| net.writes).collect()
+        let mut appended = Vec::new();
+        for write in headers.flat_map(|net| net.writes) {
+            // Envoy would test the condition before it writes `own`.
+            match (write.append_action(), has_name_of(own, &write)) {
+                (Write::AddIfAbsent, true) => {}
+                (Write::OverwriteIfExists, true) => appended.push(HeaderValueOption {
+                    append_action: Write::OverwriteIfExistsOrAdd.into(),
+                    ..write
+                }),
+                _ => appended.push(write),
+            }
+        }
+        appended
     }
 
-    /// The writes of the headers that are the same when written twice.
+    /// The writes of the headers whose values don't pile up when written twice.
     fn repeatable(&self) -> Vec<HeaderValueOption> {
         let headers = self.net_writes().filter(NetWrites::is_repeatable);
         headers.flat_map(|net| net.writes).collect()
@@ -211,7 +223,7 @@ impl NetWrites {
         }
     }
 
-    /// Whether applying the writes twice gives the same header as applying them once.
+    /// Whether applying the writes twice gives the header as many values as applying them once.
     fn is_repeatable(&self) -> bool {
         match self.writes.as_slice() {
             [] => false,
@@ -221,8 +233,12 @@ impl NetWrites {
     }
 }
 
-/// The header's name, in lower case.
-pub(crate) fn name_of(write: &HeaderValueOption) -> String {
+/// Whether one of `headers` has the name of `other`.
+pub(crate) fn has_name_of(headers: &[HeaderValueOption], other: &HeaderValueOption) -> bool {
+    headers.iter().any(|header| name_of(header) == name_of(other))
+}
+
+fn name_of(write: &HeaderValueOption) -> String {
     write
         .header
         .as_ref()
