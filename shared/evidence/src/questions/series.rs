@@ -143,9 +143,44 @@ impl Series<'_> {
         min_gain: f64,
         divide: impl Fn(&TrafficCounts) -> Share,
     ) -> Option<Rise> {
-        let slices = self.slices(divide);
+        self.rise_in(&self.slices(divide), judge, min_gain)
+    }
+
+    /// The likeliest rise in `slices`. Once a rise has ended, later requests must be a rise without it, so that a few
+    /// stray ones don't revive it.
+    fn rise_in(&self, slices: &[Slice], judge: &TrafficJudge, min_gain: f64) -> Option<Rise> {
+        let rise = self.likeliest_rise(slices, judge, min_gain)?;
+        let (earlier, later) = slices.split_at(slices.partition_point(|slice| slice.start < rise.onset));
+        if let Some(calm) = self.calm_end(later, sum(earlier).fraction() + min_gain) {
+            self.rise_in(&[earlier, calm].concat(), judge, min_gain)?;
+        }
+        Some(rise)
+    }
+
+    /// The likeliest end of `slices` that has all recent requests, a fraction below `limit`, and a clearly lower fraction
+    /// than the slices before it.
+    fn calm_end<'s>(&self, slices: &'s [Slice], limit: f64) -> Option<&'s [Slice]> {
+        let recent_start = self.recent_start()?;
+        let all = sum(slices);
+        let mut raised = Share::default();
+        let mut best = None;
+        let mut needed = LULL_EVIDENCE;
+        for (index, slice) in slices.iter().enumerate() {
+            let calm = all.without(raised);
+            let evidence = raised.evidence_above(calm);
+            if slice.start <= recent_start && calm.fraction() < limit && evidence >= needed {
+                best = slices.get(index..);
+                needed = evidence;
+            }
+            raised.add(slice.share);
+        }
+        best
+    }
+
+    /// The rise with the most evidence among those that [`Self::confirm`] accepts.
+    fn likeliest_rise(&self, slices: &[Slice], judge: &TrafficJudge, min_gain: f64) -> Option<Rise> {
         let first_start = slices.first()?.start;
-        let all = sum(&slices);
+        let all = sum(slices);
 
         let mut candidates = Vec::new();
         let mut before = Share::default();
@@ -180,7 +215,7 @@ impl Series<'_> {
         let after = sum(later);
         let high = before.fraction() + (after.fraction() - before.fraction()) / 4.0;
         let onset = later.first().filter(|first| first.share.fraction() > high)?.start;
-        let episode = self.episode(later, before, high);
+        let episode = self.episode(later, high);
 
         let recent_start = self.recent_start()?.max(onset);
         let (_, recent) = later.split_at(later.partition_point(|slice| slice.start < recent_start));
@@ -212,8 +247,8 @@ impl Series<'_> {
         })
     }
 
-    /// The episode of `slices`, which begin with one whose fraction is above `high`, and follow the requests `before`.
-    fn episode(&self, slices: &[Slice], before: Share, high: f64) -> HighEpisode {
+    /// The episode of `slices`, which begin with one whose fraction is above `high`.
+    fn episode(&self, slices: &[Slice], high: f64) -> HighEpisode {
         let all = sum(slices);
         let evidence_of = |lull: Share| all.without(lull).evidence_above(lull);
         let mut episode = HighEpisode {
@@ -223,16 +258,12 @@ impl Series<'_> {
             ends_in_lull: false,
         };
         let mut lull = Share::default();
-        for (index, slice) in slices.iter().enumerate() {
-            let evidence = evidence_of(lull);
-            let mut calm = before;
-            calm.add(lull);
-            // A few requests make an interval high by chance. They don't end a clear lull.
-            let is_stray = evidence >= LULL_EVIDENCE && !begins_with_rise(slices.split_at(index).1, calm, high);
-            if slice.share.fraction() <= high || is_stray {
+        for slice in slices {
+            if slice.share.fraction() <= high {
                 lull.add(slice.share);
                 continue;
             }
+            let evidence = evidence_of(lull);
             if 2.0 * evidence >= LULL_EVIDENCE {
                 episode.longest_period = episode.longest_period.max(slice.end.saturating_sub(episode.end));
             }
@@ -246,21 +277,6 @@ impl Series<'_> {
         episode.ends_in_lull = evidence_of(lull) >= LULL_EVIDENCE;
         episode
     }
-}
-
-/// Whether `slices` begin with a stretch whose fraction is above `high`, and above that of `calm` by more than chance.
-fn begins_with_rise(slices: &[Slice], calm: Share, high: f64) -> bool {
-    let mut stretch = Share::default();
-    for slice in slices {
-        stretch.add(slice.share);
-        if stretch.fraction() <= high {
-            return false;
-        }
-        if stretch.evidence_above(calm) >= RISE_EVIDENCE {
-            return true;
-        }
-    }
-    false
 }
 
 /// Whether `earlier` has a stretch of `seconds` that was nearly as high as `raised`.

@@ -104,8 +104,8 @@ impl TrafficJudge {
 }
 
 /// Whether `interval` has more requests than the rate after `drop` could explain.
-fn is_busy(interval: &Interval, drop: RateDrop, factor: f64) -> bool {
-    interval.counts.total().estimated as f64 * factor > drop.before * interval.seconds as f64
+fn is_busy(interval: &Interval, drop: RateDrop) -> bool {
+    interval.counts.total().estimated as f64 * MIN_FACTOR > drop.before * interval.seconds as f64
 }
 
 /// Whether the `earlier` traffic lasted long enough, and never paused for nearly as long as `low_seconds`.
@@ -116,7 +116,7 @@ fn was_steady(earlier: &[Interval], drop: RateDrop, low_seconds: u64) -> bool {
     let mut requests = 0;
     let mut pause_start = earlier.first().map_or(0, |first| first.start);
     for interval in earlier {
-        if is_busy(interval, drop, MIN_FACTOR) {
+        if is_busy(interval, drop) {
             // A few requests that try the Route out before its traffic begins are no pause.
             if interval.start - pause_start > tolerated_pause && requests >= 10 {
                 return false;
@@ -129,8 +129,18 @@ fn was_steady(earlier: &[Interval], drop: RateDrop, low_seconds: u64) -> bool {
     busy_seconds >= STEADY_SECONDS
 }
 
-/// Whether the traffic is back in the last of the `later` intervals.
+/// Whether the traffic is back in a stretch that ends with one of the last two of the `later` intervals. The last one
+/// may have only begun.
 fn has_returned(later: &[Interval], drop: RateDrop) -> bool {
-    let mut latest = later.iter().rev().take(2);
-    latest.any(|interval| is_busy(interval, drop, 2.0) && interval.counts.total().logged >= 4)
+    for (index, last) in later.iter().enumerate().rev().take(2) {
+        let mut stretch = SampledCount::default();
+        for first in later.iter().take(index + 1).rev() {
+            stretch.add(first.counts.total());
+            let usual = drop.before * last.end().saturating_sub(first.start) as f64;
+            if stretch.logged >= 4 && 2.0 * stretch.estimated as f64 > usual {
+                return true;
+            }
+        }
+    }
+    false
 }

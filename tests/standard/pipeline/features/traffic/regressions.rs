@@ -254,3 +254,51 @@ fn stray_outcomes_do_not_revive_a_rise_that_has_ended_but_its_return_does() {
         assert_eq!(traffic.verdict(&shop), verdict);
     }
 }
+
+#[test]
+fn one_page_load_after_one_or_two_outages_revives_no_rise() {
+    let shop = shop();
+    for outages in [1, 2] {
+        let mut traffic = Recording::new(0);
+        traffic.send_evenly(900, 1_000, |_| OK);
+        for _ in 0..outages {
+            traffic
+                .send_evenly(60, 1_000, |_| NOT_FOUND)
+                .send_evenly(400, 1_000, |_| OK);
+        }
+        traffic.send_evenly(3, 100, |_| NOT_FOUND);
+        for second in 0..30 {
+            let verdict = traffic.send_evenly(1, 1_000, |_| OK).verdict(&shop);
+            assert_eq!(verdict, "✓", "{second} s after the page load, with {outages} outages");
+        }
+    }
+}
+
+#[test]
+fn outage_that_becomes_a_partial_fault_keeps_its_warning() {
+    let shop = shop();
+    let mut traffic = Recording::new(0);
+    traffic
+        .send_evenly(900, 1_000, one_in(20, NOT_FOUND))
+        .send_evenly(120, 1_000, |_| NOT_FOUND)
+        .send_evenly(44, 1_000, one_in(4, NOT_FOUND));
+    for step in 0..15 {
+        let verdict = traffic.send_evenly(4, 1_000, one_in(4, NOT_FOUND)).verdict(&shop);
+        assert_eq!(verdict, "‼ EGX-5132", "in step {step}");
+    }
+}
+
+#[test]
+fn few_quiet_seconds_revive_no_drop_after_the_traffic_has_returned() {
+    let shop = shop();
+    let mut traffic = Recording::new(0);
+    traffic
+        .send_evenly(1_500, 800, |_| OK)
+        .wait(600)
+        .send_evenly(40, 800, |_| OK);
+    assert_eq!(traffic.verdict(&shop), "✓");
+    for request in 0..5 {
+        let verdict = traffic.send_evenly(1, 3_000, |_| OK).verdict(&shop);
+        assert_eq!(verdict, "✓", "after {request} requests");
+    }
+}
